@@ -24,7 +24,7 @@ pub const NO_LEADER: &str = "ZooKeeperEnsembleWithoutLeader";
 pub const PAGE_WITHIN: Duration = Duration::from_secs(30);
 /// The interval at which to ask for something that takes seconds.
 pub const POLL: Duration = Duration::from_millis(250);
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIME_LIMIT: Duration = Duration::from_secs(180);
 const HTTP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One alert in a call of the webhook.
@@ -235,7 +235,7 @@ impl Drop for Stack {
 
 /// Like `wait_for`, but asks less often.
 pub fn wait<T>(what: &str, mut probe: impl FnMut() -> Result<Option<T>>) -> Result<T> {
-    wait_for(what, PATIENCE, || {
+    wait_for(what, TIME_LIMIT, || {
         let found = probe()?;
         if found.is_none() {
             std::thread::sleep(POLL);

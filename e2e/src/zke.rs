@@ -171,7 +171,7 @@ impl Shipper {
         self.wait_above("complete_until_timestamp_seconds", now)
     }
 
-    /// Sends SIGTERM, and waits for the last piece.
+    /// Sends SIGTERM, and waits for the last log segment.
     pub fn stop(mut self) -> Result<()> {
         kill_process(Pid::from_child(&self.child), Signal::TERM)?;
         let status = wait_for("the shipper to end", MAX_WAIT, || {

@@ -43,7 +43,7 @@ impl BacklogReader {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(stop @ Stop::Truncates(_))) => {
                 tracing::warn!(
-                    "server {learner} will call again, because {stop}. If this repeats: {CURE}"
+                    "server {learner} will call again, because {stop}. If this repeats: {FIX}"
                 );
                 return Err(io::Error::other(stop));
             }
@@ -51,7 +51,7 @@ impl BacklogReader {
             Err(error) => error.to_string(),
         };
         tracing::error!(
-            "refused server {learner}: {why}. A snapshot would leave a hole in the log of Apache's server, which can lose writes later. {CURE}"
+            "refused server {learner}: {why}. A snapshot would leave a hole in the log of Apache's server, which can lose writes later. {FIX}"
         );
         tokio::time::sleep(limits::REFUSED_LEARNER_PAUSE).await;
         Err(io::Error::other(why))
@@ -88,4 +88,4 @@ fn read(
     Ok(outcome)
 }
 
-const CURE: &str = "Stop that server, move its version-2 directories aside, and start it again";
+const FIX: &str = "Stop that server, move its version-2 directories aside, and start it again";

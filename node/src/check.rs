@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::ensure;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::replica::tree::TreeOptions;
 
 use crate::config::image;
@@ -19,7 +19,7 @@ pub fn check(
     path: &Path,
     log_dir: Option<&Path>,
     mut say: impl FnMut(&str),
-) -> anyhow::Result<Standing> {
+) -> anyhow::Result<HistoryState> {
     let mut options = if path.is_dir() {
         let data_dir = data_dir(path)?;
         say(
@@ -55,18 +55,18 @@ pub fn check(
         opened.replica.tree().node_count(),
     );
     let epoch = opened.epochs.epochs().current;
-    say(&match opened.standing {
-        Standing::Whole => format!(
+    say(&match opened.history_state {
+        HistoryState::Whole => format!(
             "Verdict:   The server would start with {nodes} nodes, at zxid {last} in epoch {epoch}.\nNext:      Start it."
         ),
-        Standing::Empty => format!(
+        HistoryState::Empty => format!(
             "{NO_VOTE}\nNext:      Start it and all other voters. If it should have data, mount its disks first."
         ),
-        Standing::Lost => format!(
+        HistoryState::Lost => format!(
             "{NO_VOTE}\nNext:      If a disk is missing, mount it. If the other voters are a quorum, start it: their leader sends it everything.\n           Otherwise keep all its files. They may be the last copy."
         ),
     });
-    Ok(opened.standing)
+    Ok(opened.history_state)
 }
 
 /// The data directory that `path` is, or whose `version-2` it is.

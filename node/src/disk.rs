@@ -141,11 +141,11 @@ impl Disk {
         let storage = &shared.config.storage;
         let log = TxnLog::open(dirs.log_dir(), storage.log_options())?.with_marks(marks.clone())?;
         let to_driver = report.clone();
-        let log = LogWriter::start_with_patience(
+        let log = LogWriter::start_with_time_limit(
             log,
             dirs.snap_dir().clone(),
             storage.fsync_warning,
-            shared.patience(limits::DISK_STUCK_MS),
+            shared.time_limit(limits::DISK_STUCK_MS),
             move |event| to_driver.send(message(event)),
         )?;
         Ok(Self {

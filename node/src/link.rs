@@ -71,7 +71,7 @@ struct Queue {
     /// End of the last packet that is committed.
     committed: u64,
     /// The bytes of snapshots that were sent. A link that carries all writes may have fallen behind by that much meanwhile.
-    excused: usize,
+    exempt: usize,
     closing: bool,
     /// An empty buffer that was sent before. A new one would be copied several times while it grows.
     spare: BytesMut,
@@ -166,8 +166,7 @@ impl Link {
         }
         queue.note(packet);
         queue.logged == 0
-            || queue.lag() <= allowed.in_all + queue.excused
-                && queue.overhead() <= allowed.in_memory
+            || queue.lag() <= allowed.in_all + queue.exempt && queue.overhead() <= allowed.in_memory
     }
 
     /// The memory of the queue.
@@ -328,7 +327,7 @@ async fn send_catch_up(
     Packet::Snap(catch_up.zxid).encode(&mut frame);
     send(&frame.split()).await?;
     while let Some(piece) = catch_up.snapshot.next().await? {
-        link.queue.lock().excused += piece.len();
+        link.queue.lock().exempt += piece.len();
         send(&piece).await?;
     }
     SIGNATURE.to_owned().write(&mut frame);

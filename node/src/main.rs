@@ -12,7 +12,7 @@ use node::probe::{self, Question};
 use node::serve::Call;
 use node::storage::StorageError;
 use node::{container, logging, threads};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use tikv_jemallocator::Jemalloc;
 
 /// A server allocates many small objects that live briefly. In the benchmark of `create`, the system's allocator took clearly
@@ -146,8 +146,8 @@ fn check(path: &Path, log_dir: Option<&Path>) -> ExitCode {
     // If the reader has closed the pipe, it wants only the exit code.
     let say = |line: &str| drop(writeln!(std::io::stdout(), "{line}"));
     match node::check::check(path, log_dir, say) {
-        Ok(Standing::Whole) => ExitCode::SUCCESS,
-        Ok(Standing::Empty | Standing::Lost) => ExitCode::from(4),
+        Ok(HistoryState::Whole) => ExitCode::SUCCESS,
+        Ok(HistoryState::Empty | HistoryState::Lost) => ExitCode::from(4),
         Err(error) => fail(&error),
     }
 }

@@ -65,7 +65,7 @@ pub(crate) async fn open_quorum_ports(
         report: report.clone(),
         numbers: numbers.clone(),
         host: first.local_addr()?.ip(),
-        patience: sync_limit,
+        time_limit: sync_limit,
     };
     match quorum.site_dir {
         Some(_) => acceptors.spawn(calls::keep_in_touch(shared.clone())),
@@ -172,7 +172,7 @@ async fn bind(
                 tokio::time::sleep(net::OPEN_AGAIN_AFTER).await;
             }
             Err(error) => {
-                let cure = match what {
+                let fix = match what {
                     "quorum" | "election" if error.kind() == ErrorKind::NotFound => {
                         " (if that name resolves only later, set quorumListenOnAllIPs=true or electionPortBindRetry=0)"
                     }
@@ -182,7 +182,7 @@ async fn bind(
                     _ => "",
                 };
                 return Err(error)
-                    .with_context(|| format!("cannot open the {what} port {host}:{port}{cure}"));
+                    .with_context(|| format!("cannot open the {what} port {host}:{port}{fix}"));
             }
         }
     }

@@ -12,7 +12,7 @@ use node_core::hash::Seed;
 use node_core::member::prep::PrepSettings;
 use node_core::member::session::SessionIds;
 use node_core::member::{Member, MemberSettings, config_in};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
@@ -240,7 +240,7 @@ fn load(
         generation: AtomicU64::new(0),
         watches: Mutex::new(WatchTable::with_seed(tree_options.seed)),
         connections: Mutex::default(),
-        askers: Mutex::default(),
+        word_callers: Mutex::default(),
         last_touches: Mutex::new(Vec::new()),
         serving: AtomicBool::new(false),
         freshness: Freshness::new(started),
@@ -393,7 +393,7 @@ fn nothing_recovered() -> Recovered {
         last_zxid: Zxid::ZERO,
         recent: vec![],
         last_seen_config: None,
-        standing: Standing::Whole,
+        history_state: HistoryState::Whole,
     }
 }
 
@@ -431,7 +431,7 @@ impl Start {
             last_zxid: opened.replica.last_zxid(),
             recent: opened.recent.into(),
             last_seen_config: config_in(opened.replica.tree()),
-            standing: opened.standing,
+            history_state: opened.history_state,
         };
         Ok(Self {
             replica: opened.replica,

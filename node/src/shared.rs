@@ -62,7 +62,7 @@ pub struct Shared {
     /// Connections of clients that have a session, or are about to get one.
     pub connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
     /// Connections that have sent a four-letter word. If memory is short, they are closed before any session.
-    pub askers: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
+    pub word_callers: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
     /// Clients that were heard since the driver last asked, on connections that have ended. The driver may answer many pings
     /// of its leader before it learns of that end.
     pub last_touches: Mutex<Vec<SessionTimeout>>,
@@ -115,12 +115,12 @@ impl Shared {
         if self.memory.note(&connection.held, part, bytes) {
             return;
         }
-        let (connections, askers) = (self.connections.lock(), self.askers.lock());
+        let (connections, word_callers) = (self.connections.lock(), self.word_callers.lock());
         let give_up = |all| {
             self.memory
                 .give_up(HashMap::values(all).map(|one: &Arc<Connection>| (&one.held, one)))
         };
-        for most in [give_up(&askers), give_up(&connections)].concat() {
+        for most in [give_up(&word_callers), give_up(&connections)].concat() {
             self.metrics.reached(Limit::Memory, &most.peer);
             most.discard();
         }
@@ -147,7 +147,7 @@ impl Shared {
     }
 
     /// A timeout for another server or for the disk, which is `ms` unless `minSilenceMs` raises it.
-    pub(crate) fn patience(&self, ms: u64) -> Duration {
+    pub(crate) fn time_limit(&self, ms: u64) -> Duration {
         let stretched =
             |quorum: &Quorum| Timing::with_silence(quorum.silence_min_ms.into()).stretched(ms);
         Duration::from_millis(self.config.quorum.as_ref().map_or(ms, stretched))

@@ -37,7 +37,7 @@ thread_local! {
     /// The tasks that wait for a round queue up at this lock. Thousands that all kept asking would use up each round.
     static LINE: Arc<Mutex<()>> = Arc::default();
     /// Tasks with a costly request queue up at this lock first.
-    static SLOW_LINE: Arc<Mutex<()>> = Arc::default();
+    static LOW_PRIORITY_QUEUE: Arc<Mutex<()>> = Arc::default();
     /// The time that costly requests have taken since they last let the others go first.
     static COSTLY_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
@@ -53,15 +53,15 @@ pub fn has_time_for_costly() -> bool {
     COSTLY_TIME.get() < ROUND
 }
 
-/// True if a costly request must [wait](join_slow_line). `was_slow` tells of its client's last one.
-pub(crate) fn must_join_slow_line(was_slow: bool) -> bool {
+/// True if a costly request must [wait](join_low_priority_queue). `was_slow` tells of its client's last one.
+pub(crate) fn has_low_priority(was_slow: bool) -> bool {
     was_slow || !has_time_for_costly()
 }
 
 /// Waits behind the other tasks with a costly request. The result is to be kept until that is done. So only one of them is in line
 /// for a round, and a small request waits for that one, not for all.
-pub async fn join_slow_line() -> OwnedMutexGuard<()> {
-    let first = SLOW_LINE.with(Arc::clone).lock_owned().await;
+pub async fn join_low_priority_queue() -> OwnedMutexGuard<()> {
+    let first = LOW_PRIORITY_QUEUE.with(Arc::clone).lock_owned().await;
     if !has_time_for_costly() {
         // Those that wait for a round go first. If their requests are costly, too, they find that out and wait here.
         drop(LINE.with(Arc::clone).lock_owned().await);
@@ -210,14 +210,14 @@ mod tests {
     fn costly_requests_wait_for_the_busy_clients_once_in_a_round_of_their_time() {
         let busy_clients = LINE.with(Arc::clone).try_lock_owned().unwrap();
         for _ in 0..100 {
-            assert!(!must_join_slow_line(false) && must_join_slow_line(true));
-            assert!(is_ready(pin!(join_slow_line())));
+            assert!(!has_low_priority(false) && has_low_priority(true));
+            assert!(is_ready(pin!(join_low_priority_queue())));
             count_costly(ROUND / 100);
         }
-        assert!(must_join_slow_line(false));
-        let mut next = pin!(join_slow_line());
+        assert!(has_low_priority(false));
+        let mut next = pin!(join_low_priority_queue());
         assert!(!is_ready(next.as_mut()));
         drop(busy_clients);
-        assert!(is_ready(next) && !must_join_slow_line(false));
+        assert!(is_ready(next) && !has_low_priority(false));
     }
 }

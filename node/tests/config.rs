@@ -266,7 +266,7 @@ fn contradicting_session_timeouts_are_wrong() {
 }
 
 #[test]
-fn a_wrong_my_id_is_told_with_its_cure() {
+fn a_wrong_my_id_is_told_with_its_fix() {
     let text = format!("dataDir=DIR/data\n{ENSEMBLE}");
     wrong(
         &text,

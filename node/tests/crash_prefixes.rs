@@ -10,7 +10,7 @@ use node::storage::retention;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::{LogOptions, TxnLog};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
@@ -226,7 +226,7 @@ fn check_lost_files(disk: &SimDisk, end: End, place: &str) {
         without.lose(log);
         let found = open(&without).unwrap_or_else(|error| panic!("{place}: {error}"));
         let found = found.opened;
-        let knows = found.standing == Standing::Lost || end_of(&found.replica) == end;
+        let knows = found.history_state == HistoryState::Lost || end_of(&found.replica) == end;
         assert!(knows, "{place}: without {}", log.display());
     }
 }
@@ -269,7 +269,7 @@ fn a_crash_at_any_operation_loses_nothing_flushed_and_invents_nothing() {
 /// Checks that a start finds an allowed state. Returns its end.
 fn check(disk: &SimDisk, model: &Model, place: &str) -> End {
     let server = open(disk).unwrap_or_else(|error| panic!("{place}: {error}"));
-    assert_eq!(server.opened.standing, Standing::Whole, "{place}");
+    assert_eq!(server.opened.history_state, HistoryState::Whole, "{place}");
     let end = end_of(&server.opened.replica);
     assert!(
         model.allowed().contains(&end),

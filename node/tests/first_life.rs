@@ -7,7 +7,7 @@ use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::{LogOptions, TxnLog};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::replica::tree::TreeOptions;
 use node_core::zxid::{Epoch, SessionId, Zxid};
@@ -49,7 +49,7 @@ fn an_epoch_without_a_transaction_is_no_damage() {
     drop(first);
     disk.crash(Keep::Nothing);
     let second = store::open(&files, &options()).unwrap();
-    assert_eq!(second.standing, Standing::Whole);
+    assert_eq!(second.history_state, HistoryState::Whole);
     assert_eq!(second.epochs.epochs().current, Epoch(3));
 }
 
@@ -64,7 +64,7 @@ fn transactions_of_a_promised_epoch_are_no_damage() {
     drop(first);
     disk.crash(Keep::Nothing);
     let second = store::open(&files, &options()).unwrap();
-    assert_eq!(second.standing, Standing::Whole);
+    assert_eq!(second.history_state, HistoryState::Whole);
     let epochs = second.epochs.epochs();
     assert_eq!((epochs.accepted, epochs.current), (Epoch(1), Epoch(1)));
     assert_eq!(second.replica.last_zxid(), Zxid(1 << 32 | 1));
@@ -91,8 +91,8 @@ fn a_server_that_was_declared_new_is_new_whenever_the_power_fails() {
             disk.set_faults(|faults| faults.power_until = Some(until));
             drop(store::open(&files, &strict));
             disk.crash(Keep::Nothing);
-            let standing = store::open(&files, &strict).unwrap().standing;
-            assert_eq!(standing, Standing::Whole, "after {points}");
+            let history_state = store::open(&files, &strict).unwrap().history_state;
+            assert_eq!(history_state, HistoryState::Whole, "after {points}");
         }
     }
 }

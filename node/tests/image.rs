@@ -168,7 +168,7 @@ fn prepare(dir: &TempDir, tag: &str, given: &str) -> String {
 
 #[test]
 fn the_variables_of_another_image_are_refused_before_anything_is_written() {
-    for (tag, given, cure) in [
+    for (tag, given, fix) in [
         ("official", "ZOOKEEPER_CLIENT_PORT=2181", "tag -confluent"),
         (
             "official",
@@ -198,7 +198,7 @@ fn the_variables_of_another_image_are_refused_before_anything_is_written() {
     ] {
         let dir = tempfile::tempdir().unwrap();
         let said = prepare(&dir, tag, given);
-        assert!(said.contains(cure), "{given}: {said}");
+        assert!(said.contains(fix), "{given}: {said}");
         assert_eq!(fs::read_dir(&dir).unwrap().count(), 0);
     }
 }
@@ -349,7 +349,7 @@ fn values_stay_text() {
 }
 
 #[test]
-fn a_wrong_variable_is_named_with_its_cure() {
+fn a_wrong_variable_is_named_with_its_fix() {
     let errors = [
         "ZOO_SERVER_ID=zk-0",
         "ZOO_SERVERS=a:2888",

@@ -172,9 +172,9 @@ impl BackendError {
     }
 
     /// Explains "not found", which usually means that a cache lags behind. An apply with force only gets it for an unknown kind.
-    pub(crate) fn or_unknown_kind(self, cure: &str) -> Self {
+    pub(crate) fn or_unknown_kind(self, fix: &str) -> Self {
         match self.class() {
-            Class::Outdated => Self::Refused(cure.into()),
+            Class::Outdated => Self::Refused(fix.into()),
             _ => self,
         }
     }

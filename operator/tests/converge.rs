@@ -2,7 +2,7 @@
 //! quorum that exists, must always reach what the manifest asks for, and must then rest.
 
 use operator::membership::{Role, ServerId};
-use operator::observed::Condemned;
+use operator::observed::Unrecoverable;
 use operator::plan::{Step, next};
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
@@ -27,7 +27,7 @@ enum Event {
     Kill(usize),
     /// A member stops answering for a while.
     Silence(usize, u32),
-    /// A member's home is lost, unless that would cost the quorum.
+    /// A member's volume is lost, unless that would cost the quorum.
     Lose(usize),
     /// A member's data is damaged, unless that would cost the quorum.
     Damage(usize),
@@ -115,7 +115,8 @@ fn apply(event: &Event, cluster_now: &mut Cluster, world: &mut World) {
         Event::Damage(at) => {
             if let Some(id) = pick(at).filter(|id| can_be_spared(world, *id)) {
                 world.stop(id);
-                world.members.get_mut(&id).unwrap().condemned = Some(Condemned::StorageDamaged);
+                world.members.get_mut(&id).unwrap().unrecoverable =
+                    Some(Unrecoverable::StorageDamaged);
             }
         }
         Event::Grow => world
@@ -154,7 +155,7 @@ proptest! {
                 prop_assert_eq!(world.members[&id].hash.as_ref(), Some(&hash), "member {} runs an old template", id);
             }
         }
-        let damaged = world.members.values().filter(|node| node.condemned.is_some());
+        let damaged = world.members.values().filter(|node| node.unrecoverable.is_some());
         prop_assert!(damaged.into_iter().all(|node| node.retired), "a damaged member is still there");
         let small = world.members.values().filter(|node| node.undersized && !node.retired);
         prop_assert_eq!(small.count(), 0, "a volume did not grow");

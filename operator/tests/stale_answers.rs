@@ -8,7 +8,7 @@ use node::storage::log_writer::DiskState;
 use operator::contact::Contact;
 use operator::membership::{Role, ServerId};
 use operator::observed::query::ask;
-use operator::observed::{Condemned, Instance, Member, Observed, State, Trouble, TroubleKind};
+use operator::observed::{Instance, Member, Observed, State, Trouble, TroubleKind, Unrecoverable};
 use operator::plan::{next, plan};
 use operator::wanted::desired::desired;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -264,7 +264,7 @@ fn a_member_that_cannot_come_back_gets_no_vote() {
     let mut world = at_rest("voters: {replicas: 3}, observers: {replicas: 1}");
     member(&mut world, 4).role = Role::Voter;
     check(&world, to, expect!["promote member 4 to voter"]);
-    member(&mut world, 4).condemned = Some(Condemned::VolumeDeleted);
+    member(&mut world, 4).unrecoverable = Some(Unrecoverable::VolumeDeleted);
     let waits =
         "member 4 needs help: its volume was deleted, and spec.repair.replaceDamaged is false";
     assert_eq!(said(&world, to), waits);
@@ -326,7 +326,7 @@ fn a_leader_of_long_ago_lets_no_voter_be_written_off() {
     dies(&mut world, 4);
     let away = member(&mut world, 4);
     away.role = Role::Voter;
-    away.condemned = Some(Condemned::NodeLost("its node n4".into()));
+    away.unrecoverable = Some(Unrecoverable::NodeLost("its node n4".into()));
     let to = cluster("repair: {afterNodeLost: 10m}");
     assert_eq!(next(&to, &desired(&to), &world).next, None);
 }

@@ -5,9 +5,9 @@ use node_client::{End, ErrorCode, OpCode};
 
 use crate::output::{self, Exit, Failure};
 
-/// Prints an error, with the flag that cures it.
+/// Prints an error, with the flag that fixes it.
 pub(crate) fn report(error: &anyhow::Error) -> Exit {
-    let (exit, cure) = classify(error);
+    let (exit, fix) = classify(error);
     let mut text = String::new();
     for cause in error.chain().map(ToString::to_string) {
         // Some errors quote their cause.
@@ -16,7 +16,7 @@ pub(crate) fn report(error: &anyhow::Error) -> Exit {
         }
     }
     if !text.is_empty() && exit != Exit::ClosedPipe {
-        output::note(format!("error{text}{cure}"));
+        output::note(format!("error{text}{fix}"));
     }
     exit
 }
@@ -92,7 +92,7 @@ fn of_backup(error: &node_backup::Error) -> (Exit, &'static str) {
     }
 }
 
-/// The cure for a refusal by an ACL.
+/// The fix for a refusal by an ACL.
 pub(crate) const LOG_IN: &str =
     ". Log in with --digest, --sasl, --cert or --super, and check the password";
 

@@ -266,8 +266,8 @@ impl Ensemble for Servers {
     }
 }
 
-async fn members(name: &str, patience: Duration) -> Vec<String> {
-    let found = match timeout(patience, lookup_host(name)).await {
+async fn members(name: &str, time_limit: Duration) -> Vec<String> {
+    let found = match timeout(time_limit, lookup_host(name)).await {
         Ok(Ok(found)) => found
             .map(|address| format!("{name}{AT}{address}"))
             .collect(),

@@ -8,7 +8,7 @@ use expect_test::expect;
 use operator_model::observed::backup::{Bucket, Shipper};
 
 use crate::reading::with_nodes;
-use crate::running::{PATIENCE, Running};
+use crate::running::{Running, TIME_LIMIT};
 use crate::stage::Stage;
 use crate::web::Web;
 
@@ -41,7 +41,7 @@ impl Shipping {
     pub(crate) fn wait(&self, is_wanted: fn(&Shipper) -> bool) {
         let began = Instant::now();
         while !is_wanted(&serde_json::from_str(&self.get("/state")).unwrap()) {
-            assert!(began.elapsed() < PATIENCE, "{}", self.get("/state"));
+            assert!(began.elapsed() < TIME_LIMIT, "{}", self.get("/state"));
             std::thread::sleep(Duration::from_millis(20));
         }
     }
@@ -113,7 +113,7 @@ fn the_shipper_outlasts_a_missing_ensemble_and_a_wrong_password() {
 }
 
 #[test]
-fn the_shipper_ships_a_last_piece() {
+fn the_shipper_ships_a_last_segment() {
     let stage = Stage::new();
     let mut ship = Shipping::start(&stage, "--interval 1h");
     ship.wait(|it| it.proved.is_some());

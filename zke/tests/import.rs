@@ -7,7 +7,7 @@ use crate::reading::with_nodes;
 use crate::stage::Stage;
 
 #[test]
-fn an_export_is_imported_and_overwrites_only_with_consent() {
+fn an_export_is_imported_and_overwrites_only_with_approval() {
     let stage = with_nodes();
     stage.ok("zke create /app/brief --ttl 1h --acl world:anyone:r; zke -s data export /app > file; zke create /copy");
     stage.replay(expect![[r#"

@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::stage::Stage;
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Running {
     child: Child,
@@ -58,7 +58,7 @@ impl Running {
         while !seen.ends_with(words.as_bytes()) {
             match self
                 .output
-                .recv_timeout(PATIENCE.saturating_sub(began.elapsed()))
+                .recv_timeout(TIME_LIMIT.saturating_sub(began.elapsed()))
             {
                 Ok(byte) => seen.push(byte),
                 Err(error) => panic!("{error}: no {words:?} in {}", seen.escape_ascii()),
@@ -74,7 +74,7 @@ impl Running {
 
     pub(crate) fn exit_code(&mut self) -> i32 {
         let end =
-            std::iter::repeat_with(|| self.output.recv_timeout(PATIENCE)).find_map(Result::err);
+            std::iter::repeat_with(|| self.output.recv_timeout(TIME_LIMIT)).find_map(Result::err);
         assert_eq!(end, Some(RecvTimeoutError::Disconnected), "it still runs");
         self.child.wait().unwrap().code().unwrap()
     }

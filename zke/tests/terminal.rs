@@ -51,7 +51,7 @@ fn the_shell_completes_survives_errors_and_remembers_no_secret() {
 }
 
 #[test]
-fn only_a_yes_is_consent() {
+fn only_a_yes_is_approval() {
     let stage = with_nodes();
     for (answer, code, afterwards) in [("\r", 6, 0), ("y\r", 0, 3)] {
         let mut rm = Running::in_terminal(&stage, "zke rm /app/raw");

@@ -51,7 +51,7 @@ fn nodes_are_created_and_set() {
 }
 
 #[test]
-fn nothing_is_destroyed_without_consent() {
+fn nothing_is_destroyed_without_approval() {
     let stage = with_nodes();
     stage.replay(expect![[r#"
         $ zke rm /app/raw <<< y

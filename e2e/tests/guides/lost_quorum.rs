@@ -11,7 +11,7 @@ use crate::{without_kubernetes, znodes};
 const PAGE: &str = "docs/guide/lost-quorum.md";
 
 #[test]
-fn the_operator_recovers_from_the_last_voter_after_consent() -> Result<()> {
+fn the_operator_recovers_from_the_last_voter_after_approval() -> Result<()> {
     let mut terminal = Terminal::with_programs()?;
     terminal.open(PAGE)?;
     terminal.shell(START)?;

@@ -14,7 +14,7 @@ use crate::Stage;
 /// The name that Flux gives to the release by default.
 const RELEASE: &str = "zookeeper-operator-zookeeper-operator";
 const OPERATOR: &str = "app.kubernetes.io/name=zookeeper-operator";
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 
 #[test]
 fn a_namespace_that_may_not_be_watched_is_reported_and_stops_no_other() -> Result<()> {
@@ -32,7 +32,7 @@ fn a_namespace_that_may_not_be_watched_is_reported_and_stops_no_other() -> Resul
     let words = format!("watching pods in namespace {}: ", closed.name);
     let ready = open
         .cluster
-        .wait("/readyz to name the watch", PATIENCE, || {
+        .wait("/readyz to name the watch", TIME_LIMIT, || {
             Ok(release.page("readyz").ok().filter(|it| it.contains(&words)))
         })?;
     ensure!(

@@ -15,7 +15,7 @@ use tokio::io::AsyncWriteExt;
 use url::Url;
 
 use crate::cloud;
-use crate::error::{Error, GIVE_AWS_KEYS, NO_HARD_LINK, Result, cure};
+use crate::error::{Error, GIVE_AWS_KEYS, NO_HARD_LINK, Result, fix};
 
 /// The place of one ensemble's backup. Clones share their connections.
 #[derive(Clone)]
@@ -217,8 +217,8 @@ impl Bucket {
             let causes = std::iter::successors(error.source(), |cause| cause.source());
             match causes.last().map(ToString::to_string) {
                 // On a laptop the metadata service times out, which says nothing about the store.
-                _ if cure(&reason) == Some(GIVE_AWS_KEYS) => {}
-                Some(cause) if cure(&cause).is_some() => reason = cause,
+                _ if fix(&reason) == Some(GIVE_AWS_KEYS) => {}
+                Some(cause) if fix(&cause).is_some() => reason = cause,
                 Some(cause) if !reason.contains(&cause) => reason = format!("{reason}: {cause}"),
                 _ => {}
             }

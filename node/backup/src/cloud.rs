@@ -178,5 +178,5 @@ const PUBLIC_ROOTS: [&str; 3] = [
 
 /// The time for an answer, and for each further part of it.
 const SILENCE: Duration = Duration::from_secs(30);
-/// Bytes a second. On a link of 100 kB/s, four parts of a snapshot and a piece get a fifth each.
+/// Bytes a second. On a link of 100 kB/s, four parts of a snapshot and a segment get a fifth each.
 const SLOWEST: u64 = 16_000;

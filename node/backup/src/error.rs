@@ -1,4 +1,4 @@
-//! The errors of this crate. Each names the place, and the cure if there is one.
+//! The errors of this crate. Each names the place, and the fix if there is one.
 
 use std::fmt::Display;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use node_storage::StorageError;
 pub enum Error {
     #[error("cannot use {given:?}: {what}")]
     Invalid { given: String, what: String },
-    #[error("cannot {act} {place}: {reason}. {}", cure(reason).unwrap_or("Check the address, the keys and their permissions"))]
+    #[error("cannot {act} {place}: {reason}. {}", fix(reason).unwrap_or("Check the address, the keys and their permissions"))]
     Bucket {
         act: &'static str,
         place: String,
@@ -109,12 +109,12 @@ impl Error {
 }
 
 /// The next step after a store's error, unless that is to check address and keys.
-pub(crate) fn cure(reason: &str) -> Option<&'static str> {
+pub(crate) fn fix(reason: &str) -> Option<&'static str> {
     let fits = |signs: &[&str]| signs.iter().any(|sign| reason.contains(sign));
-    CURES.iter().find(|(signs, _)| fits(signs)).map(|it| it.1)
+    FIXES.iter().find(|(signs, _)| fits(signs)).map(|it| it.1)
 }
 
-const CURES: [(&[&str], &str); 7] = [
+const FIXES: [(&[&str], &str); 7] = [
     // Without keys, the first request goes to this path of EC2's metadata service.
     (&["/latest/api/token"], GIVE_AWS_KEYS),
     (

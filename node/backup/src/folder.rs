@@ -28,8 +28,8 @@ pub(crate) struct Folder {
 pub(crate) struct Listing {
     pub(crate) snapshots: BTreeSet<Zxid>,
     pub(crate) proofs: BTreeSet<(Zxid, Timestamp)>,
-    /// The size of each piece.
-    pub(crate) pieces: BTreeMap<Zxid, u64>,
+    /// The size of each segment.
+    pub(crate) segments: BTreeMap<Zxid, u64>,
     pub(crate) bytes: u64,
 }
 
@@ -54,7 +54,7 @@ impl Folder {
             let folder = Self::new(root, number);
             if folder.has(Object::Beginning).await?
                 || folder.has(Object::Head).await?
-                || !folder.list().await?.pieces.is_empty()
+                || !folder.list().await?.segments.is_empty()
             {
                 all.push(folder);
             }
@@ -85,10 +85,10 @@ impl Folder {
         format::decode_note(&self.place(note), &bytes)
     }
 
-    /// The head. It is written before the first piece, so only a history without pieces may lack it.
+    /// The head. It is written before the first segment, so only a history without segments may lack it.
     pub(crate) async fn head(&self, first: Mark) -> Result<Head> {
         match self.note(Object::Head).await {
-            Err(Error::Missing { .. }) if self.list().await?.pieces.is_empty() => {
+            Err(Error::Missing { .. }) if self.list().await?.segments.is_empty() => {
                 Ok(Head::at(first))
             }
             // A shipper may have written both in the meantime.
@@ -104,7 +104,7 @@ impl Folder {
             match Object::parse(&name) {
                 Some(Object::Snapshot(zxid)) => _ = listing.snapshots.insert(zxid),
                 Some(Object::Proof(zxid, at)) => _ = listing.proofs.insert((zxid, at)),
-                Some(Object::Piece(zxid)) => _ = listing.pieces.insert(zxid, size),
+                Some(Object::Segment(zxid)) => _ = listing.segments.insert(zxid, size),
                 Some(Object::Beginning | Object::Head) | None => {}
             }
         }

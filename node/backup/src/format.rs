@@ -21,8 +21,8 @@ pub(crate) enum Object {
     /// Is empty. It says that a snapshot was proved, and when.
     Proof(Zxid, Timestamp),
     Snapshot(Zxid),
-    /// Holds a piece of the log. It begins with this transaction, with which the piece before ends.
-    Piece(Zxid),
+    /// Holds a segment of the log. It begins with this transaction, with which the segment before ends.
+    Segment(Zxid),
 }
 
 impl Object {
@@ -32,16 +32,16 @@ impl Object {
             Self::Head => "head.json".to_owned(),
             Self::Proof(zxid, at) => format!("proved/snapshot.{:x}.{}", zxid.0, at.as_second()),
             Self::Snapshot(zxid) => format!("{VERSION_DIR}/snapshot.{:x}.gz", zxid.0),
-            Self::Piece(zxid) => format!("{VERSION_DIR}/log.{:x}", zxid.0),
+            Self::Segment(zxid) => format!("{VERSION_DIR}/log.{:x}", zxid.0),
         }
     }
 
-    /// The snapshot, proof or piece with this name.
+    /// The snapshot, proof or segment with this name.
     pub(crate) fn parse(name: &str) -> Option<Self> {
         let mut parts = name.split('.').skip(1);
         let zxid = Zxid(i64::from_str_radix(parts.next()?, 16).ok()?);
         let object = match parts.next() {
-            None => Self::Piece(zxid),
+            None => Self::Segment(zxid),
             Some("gz") => Self::Snapshot(zxid),
             Some(at) => Self::Proof(zxid, Timestamp::from_second(at.parse().ok()?).ok()?),
         };
@@ -81,13 +81,14 @@ pub(crate) struct Beginning {
     pub(crate) first: Mark,
 }
 
-/// The content of `head.json`: the chain reaches at least this far. Nothing else would show the loss of its last piece.
+/// The content of `head.json`: the chain reaches at least this far. Nothing else would show the loss of its last segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     pub(crate) last: Mark,
-    /// The piece that ends with `last`. Equal to that while there is no piece.
+    /// The segment that ends with `last`. Equal to that while there is no segment.
     #[serde(with = "hex")]
-    pub(crate) piece: Zxid,
+    #[serde(rename = "piece")]
+    pub(crate) segment: Zxid,
     /// The chain has every write that was acknowledged before this time.
     pub(crate) until: Timestamp,
     /// `None` if a release before 0.3.0 has written it.
@@ -103,11 +104,11 @@ pub(crate) struct Lease {
 }
 
 impl Head {
-    /// The head of a history that has no pieces yet.
+    /// The head of a history that has no segments yet.
     pub(crate) fn at(first: Mark) -> Self {
         Self {
             last: first,
-            piece: first.zxid,
+            segment: first.zxid,
             until: first.time,
             lease: None,
         }
@@ -158,13 +159,13 @@ fn seal(text: &[u8]) -> String {
     format!(",\"sum\":\"{:08x}\"}}\n", crc32fast::hash(text))
 }
 
-/// A piece that is being filled.
-pub(crate) struct Piece {
+/// A segment that is being filled.
+pub(crate) struct Segment {
     pub(crate) bytes: Vec<u8>,
     pub(crate) last: Record,
 }
 
-impl Piece {
+impl Segment {
     pub(crate) fn new(first: Record) -> Self {
         let mut bytes = file_header().to_vec();
         put_record(&first.bytes, &mut bytes);
@@ -177,9 +178,9 @@ impl Piece {
     }
 }
 
-/// The records of the piece `name`. Unlike a server's log file, a piece is never torn or padded, and has at least two.
+/// The records of the segment `name`. Unlike a server's log file, a segment is never torn or padded, and has at least two.
 /// The caller stops at the first error.
-pub(crate) fn read_piece(
+pub(crate) fn read_segment(
     place: String,
     name: Zxid,
     bytes: Bytes,

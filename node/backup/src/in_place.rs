@@ -188,7 +188,7 @@ impl<'a> Plan<'a> {
                     }
                 }
                 Task::Written => {
-                    until = Some(Instant::now() + SESSIONS_PATIENCE);
+                    until = Some(Instant::now() + SESSIONS_TIME_LIMIT);
                     progress(Progress::EndingSessions);
                 }
                 Task::Pause if Some(Instant::now()) > until => return Err(Error::SessionsLeft),
@@ -233,7 +233,7 @@ async fn wait(
     path: String,
     accepts: impl FnOnce(ErrorCode) -> bool,
 ) -> Result<(), Error> {
-    let Ok(answer) = timeout(limits::RESTORE_PATIENCE, reply).await else {
+    let Ok(answer) = timeout(limits::RESTORE_TIME_LIMIT, reply).await else {
         return Err(Error::Interrupted(path));
     };
     let refusal = answer.err();
@@ -247,4 +247,4 @@ async fn wait(
 }
 
 /// A client does not know the servers' `maxSessionTimeout`. This is longer than any usual one.
-const SESSIONS_PATIENCE: Duration = Duration::from_secs(600);
+const SESSIONS_TIME_LIMIT: Duration = Duration::from_secs(600);

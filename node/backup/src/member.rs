@@ -133,9 +133,10 @@ impl Member {
     }
 
     async fn ask(&self, request: Request) -> Result<Answer> {
-        let answer = tokio::time::timeout(PATIENCE, self.0(request)).await;
-        answer
-            .map_err(|_| Error::ensemble(format!("the server has not answered for {PATIENCE:?}")))?
+        let answer = tokio::time::timeout(TIME_LIMIT, self.0(request)).await;
+        answer.map_err(|_| {
+            Error::ensemble(format!("the server has not answered for {TIME_LIMIT:?}"))
+        })?
     }
 }
 
@@ -245,4 +246,4 @@ pub(crate) const PLACE: &str = "the ensemble";
 const SNAPSHOT: &str = "from the ensemble";
 
 /// The time for one answer.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIME_LIMIT: Duration = Duration::from_secs(20);

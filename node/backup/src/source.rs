@@ -63,7 +63,7 @@ pub struct Checked {
     pub transactions: u64,
     /// The latest point before any damage in the log, if a whole snapshot leads there.
     pub good_until: Option<Zxid>,
-    /// The first damaged record or missing piece, and then each bad snapshot. Empty if the history is whole.
+    /// The first damaged record or missing segment, and then each bad snapshot. Empty if the history is whole.
     pub damage: Vec<Error>,
 }
 
@@ -331,7 +331,7 @@ impl Part {
                 }
                 let listing = folder.list().await?;
                 Ok(listing
-                    .pieces
+                    .segments
                     .into_keys()
                     .chain(listing.snapshots)
                     .max()

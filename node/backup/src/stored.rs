@@ -1,4 +1,4 @@
-//! One history of a backup as a source. The reader follows the chain by the names that the pieces imply. The listing only tells
+//! One history of a backup as a source. The reader follows the chain by the names that the segments imply. The listing only tells
 //! where to begin and what to fetch ahead, so a shipper may be at work.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,7 +39,7 @@ impl Stored {
         let (head, listing) = (Error::sift(head, damage)?, folder.list().await?);
         let mut snapshots: BTreeSet<Zxid> = listing.proofs.iter().map(|(zxid, _)| *zxid).collect();
         let first = beginning.map(|beginning| beginning.first.zxid).or(listing
-            .pieces
+            .segments
             .keys()
             .chain(&listing.snapshots)
             .next()
@@ -68,26 +68,28 @@ impl Stored {
         })
     }
 
-    /// Fails if the listing lacks a snapshot that a restore would use, or one of the `known` pieces that has not expired.
+    /// Fails if the listing lacks a snapshot that a restore would use, or one of the `known` segments that has not expired.
     pub(crate) fn ensure_listed(&self, known: &BTreeSet<Zxid>) -> Result<()> {
         let Listing {
-            snapshots, pieces, ..
+            snapshots,
+            segments,
+            ..
         } = &self.listing;
         if let Some(lost) = self.snapshots.difference(snapshots).next() {
             return Err(self.folder.missing(Object::Snapshot(*lost)));
         }
-        let first = pieces.range(..=self.oldest()).next_back();
+        let first = segments.range(..=self.oldest()).next_back();
         let mut needed = known.range(first.map_or(Zxid::ZERO, |(name, _)| *name)..);
-        match needed.find(|name| !pieces.contains_key(name)) {
-            Some(lost) => Err(self.folder.missing(Object::Piece(*lost))),
+        match needed.find(|name| !segments.contains_key(name)) {
+            Some(lost) => Err(self.folder.missing(Object::Segment(*lost))),
             None => Ok(()),
         }
     }
 
-    /// The last transaction, and the time until which nothing is missing. The head may be behind the pieces.
+    /// The last transaction, and the time until which nothing is missing. The head may be behind the segments.
     pub(crate) fn end(&self) -> Result<(Zxid, Option<Timestamp>)> {
         let (mut last, mut until) = (self.head()?.last.zxid, self.until());
-        if let Some((name, _)) = self.listing.pieces.range(last..).next_back() {
+        if let Some((name, _)) = self.listing.segments.range(last..).next_back() {
             for record in self.records(*name)? {
                 let record = record?;
                 (last, until) = (record.zxid, until.max(Some(record.time)));
@@ -123,25 +125,25 @@ impl Archive for Stored {
     }
 
     fn records(&self, from: Zxid) -> Result<Records<'_>> {
-        let pieces = &self.listing.pieces;
-        let name = pieces
+        let segments = &self.listing.segments;
+        let name = segments
             .range(..=from)
             .next_back()
             .map_or(from, |(name, _)| *name);
         if self
             .beginning
             .is_some_and(|beginning| beginning.first.zxid != name)
-            && !pieces.contains_key(&name)
+            && !segments.contains_key(&name)
         {
             return Err(Error::Missing {
-                place: format!("the piece of log that holds {from} in {}", self.place()),
+                place: format!("the log segment that holds {from} in {}", self.place()),
             });
         }
         let mut reader = Reader {
             stored: self,
             name,
             last: None,
-            piece: Box::new(std::iter::empty()),
+            segment: Box::new(std::iter::empty()),
             ahead: BTreeMap::new(),
         };
         let records = std::iter::from_fn(move || reader.next().transpose());
@@ -164,9 +166,9 @@ impl Archive for Stored {
 
 struct Reader<'a> {
     stored: &'a Stored,
-    /// The name of the current piece.
+    /// The name of the current segment.
     name: Zxid,
-    piece: Records<'static>,
+    segment: Records<'static>,
     last: Option<Record>,
     ahead: BTreeMap<Zxid, JoinHandle<Result<Option<Bytes>>>>,
 }
@@ -174,7 +176,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn next(&mut self) -> Result<Option<Record>> {
         loop {
-            if let Some(record) = self.piece.next().transpose()? {
+            if let Some(record) = self.segment.next().transpose()? {
                 self.last = Some(record.clone());
                 return Ok(Some(record));
             }
@@ -182,15 +184,15 @@ impl Reader<'_> {
             let Some(bytes) = self.fetch(name)? else {
                 return self.check_end(name).map(|()| None);
             };
-            let place = self.stored.folder.place(Object::Piece(name));
-            (self.name, self.piece) = (
+            let place = self.stored.folder.place(Object::Segment(name));
+            (self.name, self.segment) = (
                 name,
-                Box::new(format::read_piece(place.clone(), name, bytes)),
+                Box::new(format::read_segment(place.clone(), name, bytes)),
             );
-            if self.last.is_some() && self.piece.next().transpose()? != self.last {
+            if self.last.is_some() && self.segment.next().transpose()? != self.last {
                 return Err(Error::damaged(
                     place,
-                    "it does not begin with the last record of the piece before it",
+                    "it does not begin with the last record of the segment before it",
                 ));
             }
         }
@@ -199,11 +201,18 @@ impl Reader<'_> {
     fn fetch(&mut self, name: Zxid) -> Result<Option<Bytes>> {
         let get = |name| {
             let folder = self.stored.folder.clone();
-            tokio::spawn(async move { folder.get(Object::Piece(name)).await })
+            tokio::spawn(async move { folder.get(Object::Segment(name)).await })
         };
         // Many callers want only one record.
-        let (count, mut bytes) = (if self.last.is_some() { PIECES_AHEAD } else { 0 }, 0);
-        for (later, size) in self.stored.listing.pieces.range(name..).take(count) {
+        let (count, mut bytes) = (
+            if self.last.is_some() {
+                SEGMENTS_AHEAD
+            } else {
+                0
+            },
+            0,
+        );
+        for (later, size) in self.stored.listing.segments.range(name..).take(count) {
             if bytes < BYTES_AHEAD {
                 self.ahead.entry(*later).or_insert_with(|| get(*later));
             }
@@ -213,7 +222,7 @@ impl Reader<'_> {
         wait(async { joined(task.await) })
     }
 
-    /// Fails if there should be a piece that begins with `end`.
+    /// Fails if there should be a segment that begins with `end`.
     fn check_end(&self, end: Zxid) -> Result<()> {
         let Stored {
             folder,
@@ -221,12 +230,12 @@ impl Reader<'_> {
             snapshots,
             ..
         } = self.stored;
-        let (head, current) = (self.stored.head()?.last, Object::Piece(self.name));
+        let (head, current) = (self.stored.head()?.last, Object::Segment(self.name));
         if head.zxid > end
-            || listing.pieces.range(end..).next().is_some()
+            || listing.segments.range(end..).next().is_some()
             || snapshots.last() > Some(&end)
         {
-            let mut place = folder.place(Object::Piece(end));
+            let mut place = folder.place(Object::Segment(end));
             if self.last.is_some() {
                 place += &format!(" (or the end of {})", current.name());
             }
@@ -248,5 +257,5 @@ impl Reader<'_> {
 }
 
 /// Limits for the downloads that run ahead of the reader.
-const PIECES_AHEAD: usize = 32;
+const SEGMENTS_AHEAD: usize = 32;
 const BYTES_AHEAD: u64 = 24 << 20;

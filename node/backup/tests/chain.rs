@@ -94,7 +94,7 @@ async fn a_first_backup_that_is_cut_off_anywhere_is_none_or_whole() {
 }
 
 #[tokio::test]
-async fn after_an_outage_it_catches_up_in_pieces_of_bounded_size_without_listing() {
+async fn after_an_outage_it_catches_up_in_segments_of_bounded_size_without_listing() {
     let (model, store) = (Model::new(), Store::default());
     let (shipper, began, first) = (store.shipper(&model), model.now(), model.last());
     shipper.ship(began).await.unwrap();
@@ -166,7 +166,7 @@ async fn an_idle_ensemble_stays_complete_and_proved_without_new_objects() {
 }
 
 #[tokio::test]
-async fn a_shipper_that_stops_ships_a_last_piece() {
+async fn a_shipper_that_stops_ships_a_last_segment() {
     let (model, store) = (Model::new(), Store::default());
     let options = ShipOptions {
         interval: Duration::from_hours(1),

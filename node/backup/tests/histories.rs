@@ -115,12 +115,12 @@ async fn a_new_ensemble_neither_buries_nor_expires_a_backup() {
         new.work(1);
     }
     assert_eq!(store.objects().await, objects);
-    let consent = ShipOptions {
+    let approval = ShipOptions {
         abandon: Some(1),
         ..keeping(1)
     };
     store
-        .shipper_with(&new, consent)
+        .shipper_with(&new, approval)
         .back_up(new.now())
         .await
         .unwrap();

@@ -52,7 +52,7 @@ async fn shipping_goes_on_and_says_so_while_nothing_can_be_replaced_or_deleted()
 }
 
 #[tokio::test]
-async fn pieces_shrink_until_they_get_through() {
+async fn segments_shrink_until_they_get_through() {
     let (model, store) = (Model::new(), Store::default());
     let shipper = store.shipper(&model);
     shipper.ship(model.now()).await.unwrap();

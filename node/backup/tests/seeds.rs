@@ -34,7 +34,7 @@ pub(crate) async fn run(source: &Source, point: Point, order: &Seed) -> Result<O
 }
 
 #[tokio::test]
-async fn a_seed_has_every_cure() {
+async fn a_seed_has_every_fix() {
     let (model, store) = (Model::new(), Store::default());
     let id = Id {
         scheme: "x509".into(),

@@ -29,7 +29,7 @@ use crate::state::End;
 pub async fn settings(server: &Endpoint) -> io::Result<BTreeMap<String, String>> {
     let mut found = BTreeMap::new();
     for (word, separator) in [("conf", '='), ("mntr", '\t')] {
-        let answer = timeout(PATIENCE, server.four_letter_word(word, MIB)).await??;
+        let answer = timeout(TIME_LIMIT, server.four_letter_word(word, MIB)).await??;
         let pairs = answer.lines().filter_map(|it| it.split_once(separator));
         found.extend(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())));
     }
@@ -77,7 +77,7 @@ async fn largest_request(server: &Endpoint) -> io::Result<usize> {
 
 /// Sends a request in a session of its own. If the server hangs up, that is left to expire.
 async fn call_once(server: &Endpoint, op: OpCode, body: &[u8]) -> io::Result<Option<Bytes>> {
-    let (mut session, _) = Session::open(server, PATIENCE * 2).await?;
+    let (mut session, _) = Session::open(server, TIME_LIMIT * 2).await?;
     let reply = session.call(op, body).await?;
     if reply.is_some() {
         session.call(OpCode::CloseSession, &[]).await?;
@@ -93,11 +93,11 @@ struct Session {
 impl Session {
     async fn open(server: &Endpoint, asked: Duration) -> io::Result<(Self, Duration)> {
         let mut session = Self {
-            socket: timeout(PATIENCE, server.connect(0)).await??,
+            socket: timeout(TIME_LIMIT, server.connect(0)).await??,
             xids: Xids::default(),
         };
         let handshake = Ticket::NEW.handshake(Zxid::ZERO, asked);
-        let answer = timeout(PATIENCE, session.exchange(&handshake)).await??;
+        let answer = timeout(TIME_LIMIT, session.exchange(&handshake)).await??;
         let (_, granted) = Ticket::granted(answer)?.ok_or(ErrorKind::ConnectionRefused)?;
         Ok((session, granted))
     }
@@ -106,7 +106,7 @@ impl Session {
     async fn call(&mut self, op: OpCode, body: &[u8]) -> io::Result<Option<Bytes>> {
         let mut frame = BytesMut::new();
         write_encoded(self.xids.next(op), op, body, &mut frame);
-        let reply = timeout(PATIENCE, self.exchange(&frame)).await?;
+        let reply = timeout(TIME_LIMIT, self.exchange(&frame)).await?;
         reply.ok().map(|it| Ok(split_reply(it)?.1)).transpose()
     }
 
@@ -136,4 +136,4 @@ const MIB: usize = 1 << 20;
 const MIB_MAX: usize = 64;
 /// The xid and the operation.
 const HEADER_BYTES: usize = 8;
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIME_LIMIT: Duration = Duration::from_secs(20);

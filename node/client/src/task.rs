@@ -154,7 +154,7 @@ impl Dialer {
         let mut failure = no_answer();
         // A silent server must leave time for the others, even behind one name. A slow one gets more at each attempt.
         let has_one_attempt = !self.retries && self.servers.len() == 1;
-        let mut patience = greeting.timeout / if has_one_attempt { 1 } else { 10 };
+        let mut time_limit = greeting.timeout / if has_one_attempt { 1 } else { 10 };
         let rounds = async {
             loop {
                 // Random, so that the clients of a failed server do not all come at once.
@@ -166,11 +166,11 @@ impl Dialer {
                 }
                 for _ in 0..self.servers.len() {
                     self.attempts += 1;
-                    failure = match tokio::time::timeout(patience, self.open(greeting)).await {
+                    failure = match tokio::time::timeout(time_limit, self.open(greeting)).await {
                         Ok(Err(Stop::Broken(error))) => error,
                         Ok(outcome) => return Some(outcome),
                         Err(_) => {
-                            patience = patience.mul_f64(1.5).min(greeting.timeout);
+                            time_limit = time_limit.mul_f64(1.5).min(greeting.timeout);
                             no_answer()
                         }
                     };

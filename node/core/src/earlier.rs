@@ -1,19 +1,19 @@
 //! All that a server does for the releases `fd1aefd` and `f096d7d7`, apart from reading and writing their formats.
 //!
-//! They do not negotiate a [`Dialect`], but append `sync` or `move` to their first packets. Our learner appends nothing, because a
+//! They do not negotiate a [`FeatureLevel`], but append `sync` or `move` to their first packets. Our learner appends nothing, because a
 //! leader of `fd1aefd` would close the connection. It also ignores `move`: both leaders send that, with different meanings, and
 //! take our learner for one of Apache's.
 
 use crate::hash::apaches_password;
-use crate::proto::dialect::Dialect;
+use crate::proto::feature_level::FeatureLevel;
 use crate::proto::quorum::{LeaderInfo, LearnerInfo};
 use crate::zxid::SessionId;
 
-/// The dialect to speak with a learner of any release. One of `f096d7d7` shows by `sync` that it knows the first.
-pub(crate) fn dialect(learner: &LearnerInfo) -> Dialect {
+/// The feature level to use with a learner of any release. One of `f096d7d7` shows by `sync` that it knows the first.
+pub(crate) fn feature_level(learner: &LearnerInfo) -> FeatureLevel {
     match learner.late_syncs {
-        true => Dialect::FIRST,
-        false => learner.dialect(),
+        true => FeatureLevel::FIRST,
+        false => learner.feature_level(),
     }
 }
 

@@ -217,7 +217,7 @@ pub const RESTORE_BYTES: u64 = 8 << 30;
 pub const RESTORE_BATCH_BYTES: usize = 128 * 1024;
 
 /// The longest wait of a restore for the leader's answer.
-pub const RESTORE_PATIENCE: Duration = Duration::from_secs(20);
+pub const RESTORE_TIME_LIMIT: Duration = Duration::from_secs(20);
 
 /// How often a restore asks if the old sessions have ended.
 pub const RESTORE_POLL: Duration = Duration::from_millis(200);
@@ -232,7 +232,7 @@ pub const SHIPPING_READERS: usize = 4;
 pub const SHIPPING_WAIT: Duration = Duration::from_secs(2);
 
 /// How long the disk may take for a part, and the reader of a snapshot to ask for the next.
-pub const SHIPPING_PATIENCE: Duration = Duration::from_secs(30);
+pub const SHIPPING_TIME_LIMIT: Duration = Duration::from_secs(30);
 
 /// The sampled requests that a server keeps for `zke top`.
 pub const SAMPLES: usize = 2048;
@@ -537,7 +537,7 @@ pub const CONFIG_FILE_BYTES: u64 = 1024 * 1024;
 pub const SESSIONLESS_MS: u64 = 10_000;
 
 /// How long to wait, before closing a connection, for its client to read what was sent, in ms.
-pub const FAREWELL_MS: u64 = 2_000;
+pub const LINGER_MS: u64 = 2_000;
 
 /// How often to look for silent connections, in ms.
 pub const IDLE_CHECK_MS: u64 = 1_000;

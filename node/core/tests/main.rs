@@ -5,8 +5,8 @@
 mod bounded_work;
 mod compaction;
 mod cpu_time;
-mod dialects;
 mod election;
+mod feature_levels;
 mod golden_client;
 mod golden_quorum;
 mod golden_tree;

@@ -230,7 +230,7 @@ fn ask(leader: &mut Leader, session: SessionId, request: &Request, applied: bool
 }
 
 #[test]
-fn a_session_with_hundreds_of_thousands_of_nodes_ends_before_followers_lose_patience() {
+fn a_session_with_hundreds_of_thousands_of_nodes_ends_before_followers_lose_time_limit() {
     const NODES: usize = 200_000;
     let mut leader = Leader::new();
     let (session, other) = (SessionId(1), SessionId(2));

@@ -147,7 +147,7 @@ pub(super) fn read(values: &mut Values, needs: &Needs) -> Tls {
         checks_client_address: values.flag("ssl.hostnameVerification")
             && values.flag("ssl.clientHostnameVerification"),
     };
-    for (family, is_used, cure) in [
+    for (family, is_used, fix) in [
         (
             CLIENT_TLS,
             needs.secure_client_port || client_port == Accepts::Both,
@@ -165,7 +165,7 @@ pub(super) fn read(values: &mut Values, needs: &Needs) -> Tls {
         {
             values.warn(
                 Some(line),
-                format!("{family}keyStore.location has no effect: no port uses it; set {cure}"),
+                format!("{family}keyStore.location has no effect: no port uses it; set {fix}"),
             );
         }
     }

@@ -8,7 +8,7 @@ use node_core::member::work::{self, Work};
 use super::Driver;
 use super::deletions::Deletions;
 use super::gauges::{self, Applied};
-use crate::net::pipelined::Overdraft;
+use crate::net::pipelined::Excess;
 
 impl Driver {
     pub(super) fn perform(&mut self, work: impl IntoIterator<Item = Work>) {
@@ -81,7 +81,7 @@ impl Driver {
         let (left, spent) = (left.saturating_sub(done).min(waiting), spent + took);
         self.backlog = (waiting, Duration::ZERO);
         match left {
-            0 => self.clients.overdraft = Overdraft::default(),
+            0 => self.clients.excess = Excess::default(),
             _ if spent < limits::BACKLOG => self.backlog = (left, spent),
             _ => self.clients.close_watchers(),
         }

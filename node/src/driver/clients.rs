@@ -21,7 +21,7 @@ use crate::clients::memory::Part;
 use crate::clients::outbox::Connection;
 use crate::clients::unanswered::Write;
 use crate::measure::Totals;
-use crate::net::pipelined::{self, Overdraft};
+use crate::net::pipelined::{self, Excess};
 use crate::shared::Shared;
 
 /// This server's clients, as the work on the replica sees them.
@@ -34,7 +34,7 @@ pub(crate) struct LocalClients {
     pub(super) late: Option<Late>,
     /// The same with the time that it took, if reads wait behind it.
     before_reads: Option<(Write, Duration)>,
-    pub(super) overdraft: Overdraft,
+    pub(super) excess: Excess,
 }
 
 impl LocalClients {
@@ -45,7 +45,7 @@ impl LocalClients {
             answer_sizes: Totals::default(),
             late: None,
             before_reads: None,
-            overdraft: Overdraft::default(),
+            excess: Excess::default(),
         }
     }
 
@@ -200,7 +200,7 @@ impl Clients for LocalClients {
                 &self.shared,
                 replica,
                 watches,
-                &mut self.overdraft,
+                &mut self.excess,
                 &connection,
                 (&write, took),
             );

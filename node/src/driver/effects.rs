@@ -24,7 +24,7 @@ use crate::restart::Diverged;
 use crate::net::election::ElectionCommand;
 use crate::net::sites::calls;
 use crate::net::{listeners, quorum};
-use crate::storage::pulse::Pulse;
+use crate::storage::watchdog::Watchdog;
 use crate::storage::{StorageError, store};
 
 impl Driver {
@@ -164,21 +164,21 @@ impl Driver {
         let begun = Instant::now();
         // The packets of earlier steps need not wait.
         self.links.wake();
-        let pulse = Pulse::default();
-        let patience = self.shared.patience(limits::DISK_STUCK_MS);
+        let watchdog = Watchdog::default();
+        let time_limit = self.shared.time_limit(limits::DISK_STUCK_MS);
         // Boxed, because it is rare, and every step of the driver would have to make room for it.
         let mut work = Box::pin(persist::until_done(
             &mut self.clients,
             heard_at,
-            pulse.clone(),
+            watchdog.clone(),
             act,
         ));
         let done = loop {
             if let Ok(done) = tokio::time::timeout(limits::ALIVE_EVERY, &mut work).await {
                 break done;
             }
-            if pulse
-                .stuck_at(patience)
+            if watchdog
+                .stuck_at(time_limit)
                 .is_some_and(|at| Instant::now() < at)
             {
                 let peer = self.server.member().peer();

@@ -118,7 +118,7 @@ impl Driver {
         let disk = self.disk.take();
         // The disk may hang. Meanwhile the connections on this thread send the last packets and answers, and close.
         let disk = tokio::task::spawn_blocking(move || disk.map(Disk::stop));
-        let until = Instant::now() + FAREWELL;
+        let until = Instant::now() + LINGER;
         loop {
             tokio::time::sleep(Duration::from_millis(1)).await;
             self.send_away(&mut messages);
@@ -153,7 +153,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The end of that time, in which it accepts no more proposals even if its own clients still wait for answers.
 const HANDOVER_TIME: Duration = Duration::from_secs(3);
 
-const FAREWELL: Duration = Duration::from_millis(limits::FAREWELL_MS);
+const LINGER: Duration = Duration::from_millis(limits::LINGER_MS);
 
 /// How long the driver may go on after it was told to end. It ends earlier, unless it waits for a disk that hangs.
-pub(crate) const END_TIMEOUT: Duration = STOP_TIMEOUT.saturating_add(FAREWELL);
+pub(crate) const END_TIMEOUT: Duration = STOP_TIMEOUT.saturating_add(LINGER);

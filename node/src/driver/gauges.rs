@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use node_core::peer::cause::LeaveCause;
 use node_core::peer::effect::{LinkId, Reason, RoleInfo};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
 use node_core::proto::txn::{Txn, TxnEntry};
@@ -258,7 +258,7 @@ impl Driver {
         status.turns_clients_away = member.turns_clients_away();
         status.local_sessions = member.local_sessions();
         status.state = peer.state();
-        status.cannot_vote = peer.standing() != Standing::Whole;
+        status.cannot_vote = peer.history_state() != HistoryState::Whole;
         (status.epoch, status.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());
         status.leader = peer.leader();
         status.observer_master = peer.observer_master();

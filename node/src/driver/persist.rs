@@ -9,7 +9,7 @@ use node_core::member::work::Clients;
 
 use super::clients::LocalClients;
 use crate::disk;
-use crate::storage::pulse::Pulse;
+use crate::storage::watchdog::Watchdog;
 use node_core::limits;
 
 /// How often to disconnect clients that have connected in the meantime.
@@ -21,15 +21,15 @@ const CHECK_EVERY: Duration = Duration::from_millis(50);
 /// Runs `act` on a thread of its own, repeats it while the disk is full, and returns its result. Meanwhile the driver
 /// does nothing else, but the connections go on. If that takes longer than clients wait for a leader, disconnects them,
 /// because other servers may serve them. Serves clients again afterwards if it did before. `heard_at` is the start of
-/// this server's lease. `pulse` follows only the first attempt, because a full disk is not merely slow.
+/// this server's lease. `watchdog` follows only the first attempt, because a full disk is not merely slow.
 pub(crate) async fn until_done<T: Send + 'static>(
     clients: &mut LocalClients,
     heard_at: Instant,
-    pulse: Pulse,
+    watchdog: Watchdog,
     mut act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
     let mut work = tokio::task::spawn_blocking(move || {
-        let mut outcome = pulse.during(&mut act);
+        let mut outcome = watchdog.during(&mut act);
         while outcome.as_ref().is_err_and(disk::is_full) {
             std::thread::sleep(limits::FULL_DISK_PAUSE);
             outcome = act();

@@ -62,12 +62,12 @@ impl Queue {
         self.state.lock().lost
     }
 
-    /// Waits until no line is left, but no longer than `patience`. Returns true if none is.
-    pub(super) fn wait_until_written(&self, patience: Duration) -> bool {
+    /// Waits until no line is left, but no longer than `time_limit`. Returns true if none is.
+    pub(super) fn wait_until_written(&self, time_limit: Duration) -> bool {
         let is_busy = |state: &mut State| state.is_writing || !state.lines.is_empty();
         let mut state = self.state.lock();
         self.is_written
-            .wait_while_for(&mut state, is_busy, patience);
+            .wait_while_for(&mut state, is_busy, time_limit);
         !is_busy(&mut state)
     }
 

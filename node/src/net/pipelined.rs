@@ -19,20 +19,20 @@ use crate::shared::Shared;
 
 /// The cost that reads have had beyond their room, towards [`limits::PIPELINED_GROWTH_BYTES`].
 #[derive(Debug, Default)]
-pub(crate) struct Overdraft(usize);
+pub(crate) struct Excess(usize);
 
 /// Answers the reads behind a write whose answer `took` this long. Returns the bytes that the outbox holds.
 pub(crate) fn answer(
     shared: &Shared,
     replica: &Replica,
     watches: &mut WatchTable,
-    overdraft: &mut Overdraft,
+    excess: &mut Excess,
     connection: &Connection,
     (write, took): (&Write, Duration),
 ) -> usize {
-    // Ordinary growth is always borne, so that nobody pays for the overdraft of others.
+    // Ordinary growth is always borne, so that nobody pays for the excess of others.
     let room = 2 * write.reserved;
-    let credit = limits::PIPELINED_GROWTH_BYTES.saturating_sub(overdraft.0);
+    let credit = limits::PIPELINED_GROWTH_BYTES.saturating_sub(excess.0);
     let most = room + credit.min(connection.unread_max / 2);
     let mut run = Run {
         began: write.since + took,
@@ -63,7 +63,7 @@ pub(crate) fn answer(
         });
     }
     outbox.unanswered.reads_answered(write);
-    overdraft.0 = overdraft.0.saturating_add(run.spent.saturating_sub(room));
+    excess.0 = excess.0.saturating_add(run.spent.saturating_sub(room));
     run.reads.hand_in(&shared.metrics, took);
     outbox.held()
 }

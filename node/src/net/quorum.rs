@@ -132,14 +132,14 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
         .as_ref()
         .map_or(u32::MAX, |it| it.connect_timeout_ms);
     let timeout = shared
-        .patience(most_ms)
+        .time_limit(most_ms)
         .min(Duration::from_millis(allowed_ms.into()));
     let mut arrived = Arrived::default();
     let call = async {
-        let tcp_timeout = shared.patience(limits::LEADER_DIAL_MS);
+        let tcp_timeout = shared.time_limit(limits::LEADER_DIAL_MS);
         let (host, mut wire) = Wire::dial(&shared, &addresses, tcp_timeout).await?;
         login::prove(&shared, &host, &mut wire, &mut arrived.input).await?;
-        let ack_timeout = shared.patience(limits::LEADER_UNACKNOWLEDGED_MS);
+        let ack_timeout = shared.time_limit(limits::LEADER_UNACKNOWLEDGED_MS);
         super::guard(wire.socket(), ack_timeout).map(|()| wire)
     };
     let port = match id.is_relayed() {

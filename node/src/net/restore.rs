@@ -245,7 +245,7 @@ impl<'a> Session<'a> {
             .max();
         let longest = Duration::from_millis(longest_ms.unwrap_or(0).unsigned_abs().into());
         tracing::info!("the snapshot is written: ending all sessions, which can take {longest:?}");
-        Instant::now() + 2 * longest + limits::RESTORE_PATIENCE
+        Instant::now() + 2 * longest + limits::RESTORE_TIME_LIMIT
     }
 
     /// Sends requests, and waits for the codes of their answers.
@@ -294,7 +294,8 @@ impl<'a> Session<'a> {
     fn wait_until(&self, is_done: impl Fn() -> bool) -> Result<(), Error> {
         let began = Instant::now();
         while !is_done() {
-            if self.connection.outbox.lock().closing || began.elapsed() > limits::RESTORE_PATIENCE {
+            if self.connection.outbox.lock().closing || began.elapsed() > limits::RESTORE_TIME_LIMIT
+            {
                 return Err(Error::Interrupted);
             }
             self.connection.touch();

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use node_core::limits::{SHIPPED_BYTES, SHIPPING_PATIENCE, SHIPPING_WAIT};
+use node_core::limits::{SHIPPED_BYTES, SHIPPING_TIME_LIMIT, SHIPPING_WAIT};
 use node_core::proto::client::{LogPart, SnapshotPart};
 use node_core::proto::code::ErrorCode;
 use node_core::zxid::Zxid;
@@ -128,7 +128,7 @@ impl Download {
     fn read_ahead(mut self) -> Parts {
         let (sender, parts) = mpsc::channel(1);
         tokio::spawn(async move {
-            while let Ok(Ok(room)) = timeout(SHIPPING_PATIENCE, sender.reserve()).await {
+            while let Ok(Ok(room)) = timeout(SHIPPING_TIME_LIMIT, sender.reserve()).await {
                 match on_thread(move || Ok((self.next_part()?, self))).await {
                     Ok((part, rest)) if !part.is_last => {
                         self = rest;
@@ -226,7 +226,7 @@ async fn take_place(places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Err
 async fn on_thread<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, ErrorCode> + Send + 'static,
 ) -> Result<T, ErrorCode> {
-    let done = timeout(SHIPPING_PATIENCE, spawn_blocking(read)).await;
+    let done = timeout(SHIPPING_TIME_LIMIT, spawn_blocking(read)).await;
     done.or(Err(TRY_AGAIN))?.map_err(unreadable)?
 }
 

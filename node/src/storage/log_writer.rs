@@ -17,8 +17,8 @@ use node_core::zxid::Zxid;
 
 use super::StorageError;
 use super::files::Dir;
-use super::pulse::Pulse;
 use super::txn_log::{Flush, TxnLog};
+use super::watchdog::Watchdog;
 use crate::measure::{Counter, Distribution};
 use node_core::limits;
 
@@ -97,9 +97,9 @@ pub struct LogStats {
     pub(crate) batches: Distribution,
     pub(crate) slow_flushes: Counter,
     queued_bytes: AtomicUsize,
-    pulse: Pulse,
+    watchdog: Watchdog,
     /// The time after which a flush counts as stuck.
-    patience: Duration,
+    time_limit: Duration,
     full: AtomicBool,
     /// True while a snapshot that must be written waits for room.
     snapshot_waits: AtomicBool,
@@ -148,7 +148,7 @@ impl LogStats {
 
     /// When the disk will count as stuck if the current flush has not finished by then.
     pub fn stuck_at(&self) -> Option<Instant> {
-        self.pulse.stuck_at(self.patience)
+        self.watchdog.stuck_at(self.time_limit)
     }
 
     fn count(&self, flush: &Flush, slow: Duration) {
@@ -182,21 +182,21 @@ impl LogWriter {
         slow: Duration,
         report: impl FnMut(LogEvent) + Send + 'static,
     ) -> Result<Self, StorageError> {
-        let patience = Duration::from_millis(limits::DISK_STUCK_MS);
-        Self::start_with_patience(log, snap_dir, slow, patience, report)
+        let time_limit = Duration::from_millis(limits::DISK_STUCK_MS);
+        Self::start_with_time_limit(log, snap_dir, slow, time_limit, report)
     }
 
     /// The same with another time after which a flush counts as stuck.
-    pub(crate) fn start_with_patience(
+    pub(crate) fn start_with_time_limit(
         log: TxnLog,
         snap_dir: Dir,
         slow: Duration,
-        patience: Duration,
+        time_limit: Duration,
         report: impl FnMut(LogEvent) + Send + 'static,
     ) -> Result<Self, StorageError> {
         let (commands, received) = channel();
         let stats = Arc::new(LogStats {
-            patience,
+            time_limit,
             ..LogStats::default()
         });
         let thread = Thread {
@@ -384,7 +384,7 @@ impl<R: FnMut(LogEvent)> Thread<R> {
         loop {
             let done = self
                 .stats
-                .pulse
+                .watchdog
                 .during(|| act(&mut self.log, &self.snap_dir));
             let gives_up = self.stats.stopping.load(Ordering::Relaxed)
                 || self.stats.queued_bytes() > limits::FULL_DISK_BYTES;

@@ -28,7 +28,7 @@ mod start;
 pub mod store;
 
 pub use disk::atomic::{lock_dir, replace_file, replace_file_like, sync_dir};
-pub use disk::{dirs, files, pulse, simulated};
+pub use disk::{dirs, files, simulated, watchdog};
 pub use log::{log_file, log_reader, txn_log};
 pub use notes::{
     epoch, initialize, keeper, log_ends, log_place, marks, mismatch, not_voting, standalone,

@@ -9,7 +9,7 @@ use node::storage::simulated::{Keep, SimDisk};
 use node::storage::standalone;
 use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::{LogOptions, TxnLog};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
@@ -77,13 +77,16 @@ fn a_formerly_standalone_member_does_not_help_a_lagging_one_to_a_majority() {
 fn an_unused_standalone_server_has_no_history_whenever_the_power_fails() {
     for points in 0.. {
         let disk = SimDisk::new();
-        assert_eq!(open(&disk, true).unwrap().standing, Standing::Whole);
+        assert_eq!(
+            open(&disk, true).unwrap().history_state,
+            HistoryState::Whole
+        );
         let until = disk.operations() + points;
         disk.set_faults(|faults| faults.power_until = Some(until));
         let is_done = open(&disk, false).is_ok();
         disk.crash(Keep::Some(points));
         let opened = open(&disk, false).unwrap();
-        assert_eq!(opened.standing, Standing::Empty, "after {points}");
+        assert_eq!(opened.history_state, HistoryState::Empty, "after {points}");
         if is_done {
             assert!(points > 10, "only {points} points");
             break;
@@ -98,7 +101,10 @@ fn a_person_decides_about_writes_of_a_member_that_ran_standalone() {
     (0..2).for_each(|_| live(&disk, DATA_LOG, true));
     for _ in 0..2 {
         drop(open(&disk, true).unwrap());
-        assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+        assert_eq!(
+            open(&disk, false).unwrap().history_state,
+            HistoryState::Whole
+        );
     }
     (0..2).for_each(|_| write_alone(&disk));
     let paths = disk.paths();
@@ -109,7 +115,7 @@ fn a_person_decides_about_writes_of_a_member_that_ran_standalone() {
     assert!(refused.to_string().contains(note.to_str().unwrap()));
     disk.lose(&note);
     let opened = open(&disk, false).unwrap();
-    assert_eq!(opened.standing, Standing::Whole);
+    assert_eq!(opened.history_state, HistoryState::Whole);
     assert_eq!(opened.replica.last_zxid(), Zxid(2 << 32 | 3));
 }
 
@@ -234,7 +240,10 @@ fn writes_of_a_standalone_apache_server_win_no_election() {
     assert!(matches!(failed, StorageError::WrittenAlone { .. }));
     // A person decides to keep this data.
     disk.lose(&Path::new(DATA).join("version-2").join(standalone::FILE));
-    assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+    assert_eq!(
+        open(&disk, false).unwrap().history_state,
+        HistoryState::Whole
+    );
 }
 
 /// Apache's server has written as a follower, in the same epoch. Later a leader truncates that.
@@ -254,7 +263,10 @@ fn writes_of_an_apache_follower_are_not_standalone_whenever_the_power_fails() {
             log.truncate(to, opened.dirs.snap_dir())
         });
         disk.crash(Keep::Some(operations));
-        assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+        assert_eq!(
+            open(&disk, false).unwrap().history_state,
+            HistoryState::Whole
+        );
         truncated.is_ok()
     });
     assert!(has_finished);
@@ -274,7 +286,10 @@ fn writes_without_a_flush_are_not_standalone() {
     let zxid = log.last().next().unwrap();
     log.append(zxid, &entry(zxid).encode());
     log.roll().unwrap();
-    assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+    assert_eq!(
+        open(&disk, false).unwrap().history_state,
+        HistoryState::Whole
+    );
 }
 
 /// Three members that run, and the end of their history.
@@ -329,7 +344,10 @@ fn a_lost_epoch_file_does_not_make_an_apache_follower_standalone() {
     let dir = Path::new(DATA).join("version-2");
     assert!(disk.rot(&dir.join("acceptedEpoch"), |text| *text = b"2".to_vec()));
     disk.lose(&dir.join("currentEpoch"));
-    assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+    assert_eq!(
+        open(&disk, false).unwrap().history_state,
+        HistoryState::Whole
+    );
 }
 
 /// Apache's server does not miss the newest log file. It writes one of the same name, with other transactions.
@@ -460,7 +478,10 @@ fn an_installation_over_files_of_both_servers_is_finished_whenever_the_power_fai
         disk.set_faults(|faults| faults.power_until = Some(until));
         let is_done = open(&disk, false).is_ok();
         disk.crash(Keep::Some(operations));
-        assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+        assert_eq!(
+            open(&disk, false).unwrap().history_state,
+            HistoryState::Whole
+        );
         is_done
     });
     assert!(has_finished);

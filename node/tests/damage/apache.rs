@@ -6,7 +6,7 @@ use std::sync::Arc;
 use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::zxid::{Epoch, Zxid};
 
 use crate::damage::alone;
@@ -209,7 +209,7 @@ fn interrupt_a_start_without_snapshots(ensemble: &Ensemble, whole: &SimDisk) {
         let opened = open(&disk).unwrap();
         let mut paths = ensemble.acknowledged.iter();
         let is_complete = paths.all(|path| opened.replica.tree().get(path).is_some());
-        let votes = opened.standing == Standing::Whole;
+        let votes = opened.history_state == HistoryState::Whole;
         assert!(is_complete || !votes, "after {operations}");
         if has_started {
             return;
@@ -322,7 +322,7 @@ fn apaches_epochs_do_not_count_with_snapshots_that_are_partly_set_aside() {
     disk.rename(&snapshot, &kept).unwrap();
     disk.crash(Keep::All);
     ensemble.start(1);
-    let votes = ensemble.members[&1].standing == Some(Standing::Whole);
+    let votes = ensemble.members[&1].history_state == Some(HistoryState::Whole);
     assert!(ensemble.missing(1).is_empty() || !votes);
     assert!(ensemble.run(60_000, Ensemble::is_settled));
 }
@@ -370,7 +370,7 @@ fn a_truncation_by_apache_is_no_damage() {
     for disk in [disk, without_file] {
         let files: Arc<dyn FileSystem> = Arc::new(disk);
         let opened = store::open(&files, &options(true)).unwrap();
-        assert_eq!(opened.standing, Standing::Whole);
+        assert_eq!(opened.history_state, HistoryState::Whole);
     }
 }
 
@@ -384,7 +384,10 @@ fn an_epoch_of_apache_does_not_hide_a_lost_log_file_from_the_only_voter() {
             ..options(false)
         };
         let open = |disk: SimDisk| store::open(&(Arc::new(disk) as Arc<dyn FileSystem>), &only);
-        assert_eq!(open(disk.duplicate()).unwrap().standing, Standing::Whole);
+        assert_eq!(
+            open(disk.duplicate()).unwrap().history_state,
+            HistoryState::Whole
+        );
         disk.lose(&old);
         assert!(open(disk).is_err_and(|error| error.is_damage()));
     }
@@ -434,7 +437,7 @@ fn older_files_do_not_stand_in_for_a_damaged_snapshot_that_apache_got() {
             disk.rename(&snapshot, &at_start).unwrap();
         }
         ensemble.start(1);
-        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+        assert_eq!(ensemble.members[&1].history_state, Some(HistoryState::Lost));
     }
 }
 

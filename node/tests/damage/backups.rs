@@ -7,7 +7,7 @@ use node::storage::files::FileSystem;
 use node::storage::retention;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, StoreOptions};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::zxid::Zxid;
 
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
@@ -93,7 +93,7 @@ fn a_history_stays_whose_successor_is_lost_or_damaged() {
         }
         let old = history(disk);
         let opened = store::open(&files, &options(true)).unwrap();
-        assert_eq!(opened.standing, Standing::Lost);
+        assert_eq!(opened.history_state, HistoryState::Lost);
         let kept = history(disk);
         for content in old {
             assert!(
@@ -119,7 +119,7 @@ fn a_backup_that_turns_out_damaged_costs_nothing_that_was_set_aside() {
             copy(&disk, backup, |_| true);
         }
         ensemble.start(1);
-        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+        assert_eq!(ensemble.members[&1].history_state, Some(HistoryState::Lost));
         ensemble.stop(1, None);
         let kept = history(&disk);
         for content in &damaged {
@@ -143,7 +143,10 @@ fn copies_that_were_made_while_the_members_ran_count_without_their_marks() {
     }
     for id in MEMBERS {
         ensemble.start(id);
-        assert_eq!(ensemble.members[&id].standing, Some(Standing::Whole));
+        assert_eq!(
+            ensemble.members[&id].history_state,
+            Some(HistoryState::Whole)
+        );
     }
     assert!(ensemble.run(60_000, Ensemble::is_settled));
     ensemble.acknowledged = backup.acknowledged[..1].to_vec();
@@ -165,7 +168,7 @@ fn damaged_files_are_removed_at_the_next_damage_once_a_leader_has_repaired_them(
         for id in MEMBERS {
             ensemble.start(id);
         }
-        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+        assert_eq!(ensemble.members[&1].history_state, Some(HistoryState::Lost));
         assert!(ensemble.run(60_000, |e| e.up().len() == 3 && e.is_settled()));
         (0..5).for_each(|_| ensemble.write(10));
         for id in MEMBERS {
@@ -193,10 +196,10 @@ fn a_backup_counts_that_was_copied_over_files_that_were_set_aside() {
             };
             store::open(&files, &options).unwrap()
         };
-        assert_eq!(open().standing, Standing::Lost);
+        assert_eq!(open().history_state, HistoryState::Lost);
         copy(&disk, &backup, |_| true);
         let opened = open();
-        assert_eq!(opened.standing, Standing::Whole, "{log}");
+        assert_eq!(opened.history_state, HistoryState::Whole, "{log}");
         assert_eq!(opened.replica.last_zxid(), Zxid(3 << 32 | 1), "{log}");
     }
 }
@@ -216,15 +219,15 @@ fn a_log_that_is_there_again_brings_back_only_what_was_set_aside_for_it() {
     store::save(&opened.dirs, &mut opened.replica).unwrap();
     drop(opened);
     disk.rot(&newest_log(&disk), |bytes| bytes[50] ^= 1);
-    assert_eq!(open().unwrap().standing, Standing::Lost);
+    assert_eq!(open().unwrap().history_state, HistoryState::Lost);
     copy(&disk, &backup, |_| true);
-    assert_eq!(open().unwrap().standing, Standing::Whole);
+    assert_eq!(open().unwrap().history_state, HistoryState::Whole);
     let whole = disk.duplicate();
     mount(&disk, DATA_LOG, &SimDisk::new());
-    assert_eq!(open().unwrap().standing, Standing::Lost);
+    assert_eq!(open().unwrap().history_state, HistoryState::Lost);
     mount(&disk, DATA_LOG, &whole);
     let opened = open().unwrap();
-    assert_eq!(opened.standing, Standing::Whole);
+    assert_eq!(opened.history_state, HistoryState::Whole);
     assert_eq!(opened.replica.last_zxid(), Zxid(3 << 32 | 1));
 }
 
@@ -358,7 +361,10 @@ fn a_backup_is_kept_when_a_missing_disk_comes_back() {
     copy(&disk, &backup, |_| true);
     mount(&disk, DATA_LOG, &whole);
     ensemble.start(1);
-    assert_eq!(ensemble.members[&1].standing, Some(Standing::Whole));
+    assert_eq!(
+        ensemble.members[&1].history_state,
+        Some(HistoryState::Whole)
+    );
     let kept = history(&disk);
     assert!(history(&backup).iter().all(|file| kept.contains(file)));
 }

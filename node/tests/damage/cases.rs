@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use node::storage::simulated::{Keep, SimDisk};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::zxid::{Epoch, Zxid};
 
 use crate::damage::ensemble::{Ensemble, MEMBERS};
@@ -259,10 +259,10 @@ fn play(world: &World, case: &Case) -> Option<Outcome> {
             "{case:?}: {id} does not start: {failed:?}"
         );
     }
-    let standing = |id: i64| ensemble.members[&id].standing;
+    let history_state = |id: i64| ensemble.members[&id].history_state;
     let lost: Vec<i64> = MEMBERS
         .into_iter()
-        .filter(|id| standing(*id) != Some(Standing::Whole))
+        .filter(|id| history_state(*id) != Some(HistoryState::Whole))
         .collect();
     // A member that claims to be whole has everything it had: nothing was cut off for the leader to replace.
     for id in MEMBERS.into_iter().filter(|id| !lost.contains(id)) {
@@ -334,8 +334,8 @@ fn survives_a_power_failure(ensemble: &mut Ensemble, case: &Case) {
     for id in MEMBERS {
         ensemble.start(id);
         assert_eq!(
-            ensemble.members[&id].standing,
-            Some(Standing::Whole),
+            ensemble.members[&id].history_state,
+            Some(HistoryState::Whole),
             "{case:?}"
         );
     }

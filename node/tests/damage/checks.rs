@@ -25,7 +25,7 @@ pub(crate) fn check_agrees_with_start(disk: &SimDisk) {
         let opened = opened.map_err(|error| error.to_string())?;
         let names = [opened.dirs.snap_dir(), opened.dirs.log_dir()].map(|dir| dir.names().unwrap());
         let data = (opened.replica.last_zxid(), opened.replica.tree().digest());
-        Ok::<_, String>((opened.standing, opened.marks.known(), data, names))
+        Ok::<_, String>((opened.history_state, opened.marks.known(), data, names))
     };
     for options in [true, false].map(options) {
         let before = disk.operations();

@@ -12,7 +12,7 @@ use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::TxnLog;
 use node::storage::{epoch, log_ends, marks, not_voting, retention};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
@@ -168,7 +168,7 @@ impl Server {
         let can_tell = has_marks || (self.setup.is_member && !self.paths(is_note).is_empty());
         let data = Vec::from_iter(self.paths(is_data).iter().map(|it| self.disk.content(it)));
         let opened = match store::open(&self.files(), &self.options()) {
-            Ok(opened) if opened.standing == Standing::Whole => opened,
+            Ok(opened) if opened.history_state == HistoryState::Whole => opened,
             outcome => {
                 drop(outcome);
                 assert!(!must_start, "it does not start: {case}");
@@ -180,7 +180,7 @@ impl Server {
                 }
                 self.apply_fix(&said, &case);
                 let opened = store::open(&self.files(), &self.options()).expect(&case);
-                assert_eq!(opened.standing, Standing::Whole, "no fix: {case}");
+                assert_eq!(opened.history_state, HistoryState::Whole, "no fix: {case}");
                 opened
             }
         };
@@ -338,7 +338,7 @@ fn a_server_without_a_vote_does_not_restore_its_notes() {
         running.keep_notes();
         running.stop();
         let opened = store::open(&server.files(), &server.options()).unwrap();
-        assert_eq!(opened.standing, Standing::Lost);
+        assert_eq!(opened.history_state, HistoryState::Lost);
     }
 }
 

@@ -9,7 +9,7 @@ use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store;
 use node::storage::txn_log::TxnLog;
 use node::storage::{StorageError, log_ends};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{SessionId, Zxid};
 
@@ -123,7 +123,11 @@ fn a_truncation_of_several_files_is_no_damage_whenever_the_power_fails() {
         disk.crash(Keep::Some(operations));
         live(&disk, DATA_LOG, true);
         let opened = store::open(&files(&disk), &options(true)).unwrap();
-        assert_eq!(opened.standing, Standing::Whole, "after {operations}");
+        assert_eq!(
+            opened.history_state,
+            HistoryState::Whole,
+            "after {operations}"
+        );
         truncated.is_ok()
     });
     assert!(has_finished);

@@ -17,7 +17,7 @@ use node::storage::store::{self, StoreOptions};
 use node::storage::txn_log::{LogOptions, TxnLog};
 use node_core::member;
 use node_core::peer::effect::{Answer, Effect, Effects, Input, LinkId, LogCommand, Notice, Output};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, Recovered};
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::{PROTOCOL_VERSION, Packet, Proposal};
@@ -67,8 +67,8 @@ pub(crate) struct Member {
     pub(crate) running: Option<Running>,
     /// The error that kept it from starting, or ended it.
     pub(crate) failed: Option<StorageError>,
-    /// Its standing at the last start.
-    pub(crate) standing: Option<Standing>,
+    /// Its history state at the last start.
+    pub(crate) history_state: Option<HistoryState>,
 }
 
 pub(crate) struct Ensemble {
@@ -113,7 +113,7 @@ impl Ensemble {
             disk,
             running: None,
             failed: None,
-            standing: None,
+            history_state: None,
         };
         Self {
             members: disks.into_iter().map(|(id, d)| (id, member(d))).collect(),
@@ -161,10 +161,10 @@ impl Ensemble {
                 log,
                 opened.replica,
                 opened.recent,
-                opened.standing,
+                opened.history_state,
             ))
         });
-        let (dirs, epochs, log, replica, recent, standing) = match opened {
+        let (dirs, epochs, log, replica, recent, history_state) = match opened {
             Ok(opened) => opened,
             Err(error) => {
                 member.failed = Some(error);
@@ -177,9 +177,9 @@ impl Ensemble {
             last_zxid: replica.last_zxid(),
             recent: recent.into(),
             last_seen_config: None,
-            standing,
+            history_state,
         };
-        member.standing = Some(standing);
+        member.history_state = Some(history_state);
         member.failed = None;
         member.running = Some(Running {
             peer: Peer::new(peer_config(id), recovered, Time(now)),
@@ -262,7 +262,7 @@ impl Ensemble {
         self.up().into_iter().all(|id| {
             let running = self.running(id).unwrap();
             running.peer.is_serving()
-                && running.peer.standing() == Standing::Whole
+                && running.peer.history_state() == HistoryState::Whole
                 && running.replica.last_zxid() == leader.last_zxid()
                 && running.replica.tree().digest() == leader.tree().digest()
         })

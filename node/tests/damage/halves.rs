@@ -7,7 +7,7 @@ use node::storage::files::FileSystem;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::TxnLog;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 
 use crate::damage::backups::history;
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
@@ -68,8 +68,8 @@ fn snapshots_can_get_a_directory_of_their_own() {
     let files: Arc<dyn FileSystem> = Arc::new(disk);
     for _ in 0..2 {
         assert_eq!(
-            store::open(&files, &moved).unwrap().standing,
-            Standing::Whole
+            store::open(&files, &moved).unwrap().history_state,
+            HistoryState::Whole
         );
     }
 }
@@ -102,10 +102,13 @@ fn the_log_of_an_unfinished_repair_is_not_taken_back_with_the_old_one() {
     unmarked.flush().unwrap();
     drop((own, log, unmarked));
     disk.crash(Keep::All);
-    assert_eq!(open(&disk).standing, Standing::Lost);
+    assert_eq!(open(&disk).history_state, HistoryState::Lost);
     mount(&disk, DATA, &whole);
     ensemble.start(1);
-    assert_eq!(ensemble.members[&1].standing, Some(Standing::Whole));
+    assert_eq!(
+        ensemble.members[&1].history_state,
+        Some(HistoryState::Whole)
+    );
     ensemble.run(10_000, Ensemble::is_settled);
     has_all(&ensemble);
 }
@@ -128,7 +131,7 @@ fn an_old_note_does_not_delete_a_log_that_was_completed_since() {
         mount(&disk, DATA, &old);
         ensemble.start(1);
         assert!(history(&disk).contains(&log), "the log was removed");
-        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+        assert_eq!(ensemble.members[&1].history_state, Some(HistoryState::Lost));
         start(&mut ensemble, &[2, 3]);
         has_all(&ensemble);
     }

@@ -8,7 +8,7 @@ use node::storage::files::FileSystem;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::txn_log::TxnLog;
 use node::storage::{log_ends, marks, not_voting, store};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
@@ -237,8 +237,12 @@ fn survives_a_kill_and_a_power_failure(save: fn(&store::Opened, &mut store::Open
             end_after(&disk, failure);
             let has_started = open(&disk).is_ok();
             disk.crash(Keep::Nothing);
-            let standing = open(&disk).unwrap().standing;
-            assert_eq!(standing, Standing::Whole, "after {kill} and {failure}");
+            let history_state = open(&disk).unwrap().history_state;
+            assert_eq!(
+                history_state,
+                HistoryState::Whole,
+                "after {kill} and {failure}"
+            );
             if has_started {
                 break;
             }
@@ -468,7 +472,7 @@ fn a_log_that_loses_its_end_right_after_its_replay_is_noticed() {
         }
         drop(opened);
         ensemble.start(1);
-        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+        assert_eq!(ensemble.members[&1].history_state, Some(HistoryState::Lost));
     }
 }
 

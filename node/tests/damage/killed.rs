@@ -7,7 +7,7 @@ use node::storage::files::FileSystem;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, Opened};
 use node::storage::txn_log::TxnLog;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{SessionId, Zxid};
 
@@ -54,8 +54,12 @@ fn stays_whole(to_install: bool) {
             stop_after(&disk, points);
             let is_open = open(&disk).is_ok();
             disk.crash(Keep::Nothing);
-            let standing = open(&disk).unwrap().standing;
-            assert_eq!(standing, Standing::Whole, "after {killed_at} and {points}");
+            let history_state = open(&disk).unwrap().history_state;
+            assert_eq!(
+                history_state,
+                HistoryState::Whole,
+                "after {killed_at} and {points}"
+            );
             if is_open {
                 break;
             }

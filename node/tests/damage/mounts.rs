@@ -8,7 +8,7 @@ use node::storage::marks;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, StoreOptions};
 use node::storage::txn_log::TxnLog;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
@@ -132,7 +132,7 @@ fn a_disk_that_comes_back_does_not_make_a_member_forget_its_promise() {
         ensemble.stop(1, None);
         mount(&disk, dir, &old);
         ensemble.start(1);
-        let votes = ensemble.members[&1].standing == Some(Standing::Whole);
+        let votes = ensemble.members[&1].history_state == Some(HistoryState::Whole);
         let epoch = ensemble
             .running(1)
             .map(|running| running.peer.accepted_epoch());
@@ -164,7 +164,7 @@ fn a_log_that_is_missing_is_noticed_though_the_disk_was_full_once() {
         mount(&disk, DATA_LOG, &SimDisk::new());
         ensemble.start(1);
         let missing = ensemble.running(1).map_or(0, |_| ensemble.missing(1).len());
-        let votes = ensemble.members[&1].standing == Some(Standing::Whole);
+        let votes = ensemble.members[&1].history_state == Some(HistoryState::Whole);
         assert!(
             !votes || missing == 0,
             "{left} bytes left: {missing} writes are missing"
@@ -179,7 +179,7 @@ fn a_disk_that_is_there_again_counts_whenever_the_power_fails() {
         let whole = ensemble.members[&1].disk.duplicate();
         mount(&ensemble.members[&1].disk, dir, &SimDisk::new());
         ensemble.start(1);
-        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+        assert_eq!(ensemble.members[&1].history_state, Some(HistoryState::Lost));
         ensemble.stop(1, None);
         mount(&ensemble.members[&1].disk, dir, &whole);
         starts_whole_whenever_the_power_fails(&ensemble);
@@ -230,10 +230,10 @@ pub(crate) fn starts_whole_whenever_the_power_fails(ensemble: &Ensemble) {
         let is_done = alone.running(1).is_some();
         alone.stop(1, Some(Keep::Some(points)));
         alone.start(1);
-        let (standing, failed) = (alone.members[&1].standing, &alone.members[&1].failed);
+        let (history_state, failed) = (alone.members[&1].history_state, &alone.members[&1].failed);
         assert_eq!(
-            standing,
-            Some(Standing::Whole),
+            history_state,
+            Some(HistoryState::Whole),
             "after {points}: {failed:?}"
         );
         assert!(failed.is_none(), "after {points}: {failed:?}");
@@ -338,7 +338,7 @@ pub(crate) fn live(disk: &SimDisk, log: &str, writes: bool) {
         ..options(true)
     };
     let opened = store::open(&files, &options).unwrap();
-    assert_eq!(opened.standing, Standing::Whole);
+    assert_eq!(opened.history_state, HistoryState::Whole);
     let mut epochs = opened.epochs;
     let mut log = TxnLog::open(opened.dirs.log_dir(), LOG)
         .unwrap()
@@ -367,7 +367,10 @@ fn disks_that_were_not_mounted_at_several_starts_are_there_at_the_next() {
             for _ in 0..3 {
                 mount(&disk, dir, &SimDisk::new());
                 ensemble.start(id);
-                assert_eq!(ensemble.members[&id].standing, Some(Standing::Lost));
+                assert_eq!(
+                    ensemble.members[&id].history_state,
+                    Some(HistoryState::Lost)
+                );
                 ensemble.stop(id, None);
             }
             mount(&disk, dir, &whole);
@@ -392,7 +395,7 @@ fn the_directory_that_a_log_was_copied_from_is_an_older_copy() {
         ..options(true)
     };
     let opened = store::open(&files, &moved).unwrap();
-    assert_eq!(opened.standing, Standing::Whole);
+    assert_eq!(opened.history_state, HistoryState::Whole);
     let zxid = opened.replica.last_zxid().next().unwrap();
     let log = TxnLog::open(opened.dirs.log_dir(), LOG).unwrap();
     let mut log = log.with_marks(opened.marks.clone()).unwrap();
@@ -400,7 +403,8 @@ fn the_directory_that_a_log_was_copied_from_is_an_older_copy() {
     log.append(zxid, &entry.encode());
     log.flush().unwrap();
     drop((log, opened));
-    let votes = store::open(&files, &options(true)).is_ok_and(|o| o.standing == Standing::Whole);
+    let votes =
+        store::open(&files, &options(true)).is_ok_and(|o| o.history_state == HistoryState::Whole);
     assert!(!votes, "it has forgotten {zxid}");
     let opened = store::open(&files, &moved).unwrap();
     assert_eq!(opened.replica.last_zxid(), zxid);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use node::storage::files::FileSystem;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::zxid::Epoch;
 
 use crate::damage::ensemble::{DATA_LOG, Ensemble, MEMBERS, options};
@@ -37,7 +37,10 @@ fn an_observer_follows_voters_that_have_begun_again_in_an_earlier_epoch() {
         ensemble.start(OBSERVER);
         ensemble.run(60_000, Ensemble::is_settled);
         ensemble.stop(OBSERVER, Some(Keep::Nothing));
-        assert_eq!(ensemble.members[&OBSERVER].standing, Some(Standing::Whole));
+        assert_eq!(
+            ensemble.members[&OBSERVER].history_state,
+            Some(HistoryState::Whole)
+        );
     }
     start(&mut ensemble, &[OBSERVER]);
     assert_eq!(ensemble.missing(OBSERVER), Vec::<&String>::new());
@@ -57,7 +60,11 @@ fn a_return_to_an_earlier_epoch_is_no_damage_whenever_the_power_fails() {
         drop(opened);
         disk.crash(Keep::Nothing);
         let opened = store::open(&files, &options(true)).unwrap();
-        assert_eq!(opened.standing, Standing::Whole, "after {operations}");
+        assert_eq!(
+            opened.history_state,
+            HistoryState::Whole,
+            "after {operations}"
+        );
         assert!(!is_saved || opened.epochs.epochs().current == Epoch(2));
         is_saved
     });

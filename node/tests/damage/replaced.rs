@@ -4,7 +4,7 @@ use std::path::Path;
 
 use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::zxid::Zxid;
 
 use crate::damage::alone;
@@ -53,8 +53,8 @@ fn the_empty_snapshot_of_an_apache_server_is_no_history_whenever_the_power_fails
         disk.set_faults(|faults| faults.power_until = Some(until));
         let is_done = alone::open(&disk, false).is_ok();
         disk.crash(Keep::Some(operations));
-        let standing = alone::open(&disk, false).unwrap().standing;
-        assert_ne!(standing, Standing::Whole, "after {operations}");
+        let history_state = alone::open(&disk, false).unwrap().history_state;
+        assert_ne!(history_state, HistoryState::Whole, "after {operations}");
         is_done
     });
     assert!(has_finished);

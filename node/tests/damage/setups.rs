@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use node::storage::simulated::SimDisk;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 
 use crate::damage::ensemble::{Ensemble, MEMBERS};
 use crate::damage::mounts::{has_all, stopped};
@@ -63,7 +63,10 @@ pub(crate) fn begun_alone() -> Ensemble {
     for id in MEMBERS {
         ensemble.start(id);
         ensemble.run(1_000, |_| false);
-        assert_eq!(ensemble.members[&id].standing, Some(Standing::Empty));
+        assert_eq!(
+            ensemble.members[&id].history_state,
+            Some(HistoryState::Empty)
+        );
         ensemble.stop(id, None);
     }
     ensemble
@@ -73,8 +76,8 @@ pub(crate) fn start_whole(ensemble: &mut Ensemble, id: i64) {
     ensemble.start(id);
     let member = &ensemble.members[&id];
     assert_eq!(
-        member.standing,
-        Some(Standing::Whole),
+        member.history_state,
+        Some(HistoryState::Whole),
         "{:?}",
         member.failed
     );

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use node::storage::not_voting;
 use node::storage::simulated::{Keep, SimDisk};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 
 use crate::damage::ensemble::{DATA, Ensemble, MEMBERS};
 
@@ -23,7 +23,7 @@ fn running() -> Ensemble {
 }
 
 fn voting(ensemble: &Ensemble, id: i64) -> bool {
-    ensemble.running(id).unwrap().peer.standing() == Standing::Whole
+    ensemble.running(id).unwrap().peer.history_state() == HistoryState::Whole
 }
 
 #[test]
@@ -83,7 +83,10 @@ fn a_member_that_was_called_new_too_early_is_not_new_when_its_data_are_gone() {
         .filter(version)
         .for_each(|path| disk.lose(path));
     ensemble.start(1);
-    assert_eq!(ensemble.members[&1].standing, Some(Standing::Empty));
+    assert_eq!(
+        ensemble.members[&1].history_state,
+        Some(HistoryState::Empty)
+    );
 }
 
 #[test]
@@ -203,7 +206,7 @@ fn a_log_file_that_is_lost_while_a_member_runs_is_missed_at_its_next_start() {
     disk.lose(&newest_snapshot(&ensemble, 1));
     ensemble.stop(1, Some(Keep::All));
     ensemble.start(1);
-    assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+    assert_eq!(ensemble.members[&1].history_state, Some(HistoryState::Lost));
     assert!(ensemble.run(60_000, Ensemble::is_settled));
     assert_eq!(ensemble.missing(1), Vec::<&String>::new());
 }
@@ -232,7 +235,7 @@ fn a_snapshot_that_alone_held_the_end_of_an_epoch_is_missed() {
     let disk = &ensemble.members[&1].disk;
     disk.lose(&newest_snapshot(&ensemble, 1));
     ensemble.start(1);
-    assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+    assert_eq!(ensemble.members[&1].history_state, Some(HistoryState::Lost));
     assert!(ensemble.run(60_000, Ensemble::is_settled));
     assert_eq!(ensemble.missing(1), Vec::<&String>::new());
 }
@@ -260,8 +263,12 @@ fn a_power_failure_of_all_members_takes_no_votes() {
         }
         for id in MEMBERS {
             ensemble.start(id);
-            let standing = ensemble.members[&id].standing;
-            assert_eq!(standing, Some(Standing::Whole), "{id}, seed {seed}");
+            let history_state = ensemble.members[&id].history_state;
+            assert_eq!(
+                history_state,
+                Some(HistoryState::Whole),
+                "{id}, seed {seed}"
+            );
         }
         assert!(ensemble.run(60_000, Ensemble::is_settled));
         for id in MEMBERS {
@@ -287,7 +294,10 @@ fn an_older_snapshot_under_the_name_of_a_newer_one_is_passed_over() {
     let disk = &ensemble.members[&1].disk;
     disk.rot(&newest(&ensemble), |bytes| bytes.clone_from(&older));
     ensemble.start(1);
-    assert_eq!(ensemble.members[&1].standing, Some(Standing::Whole));
+    assert_eq!(
+        ensemble.members[&1].history_state,
+        Some(HistoryState::Whole)
+    );
     assert_eq!(ensemble.missing(1), Vec::<&String>::new());
 }
 

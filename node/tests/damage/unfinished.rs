@@ -8,7 +8,7 @@ use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::TxnLog;
 use node::storage::{StorageError, marks, not_voting};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::zxid::Zxid;
 
 use crate::damage::apache::begin_epoch;
@@ -80,7 +80,7 @@ fn an_installation_that_began_after_apache_had_run_is_finished() {
     join_as_apache(&disk);
     crash_in_an_installation(&disk);
     let opened = open(&disk, &options(true)).unwrap();
-    assert_eq!(opened.standing, Standing::Whole);
+    assert_eq!(opened.history_state, HistoryState::Whole);
 }
 
 /// The power fails as member 1 begins to take its log back. Then the disk of the snapshots is missing again, and the
@@ -184,8 +184,8 @@ fn an_old_note_does_not_take_files_back_over_the_log_of_apache() {
         disk.set_faults(|faults| faults.power_until = Some(until));
         let is_done = open(&disk, &options(true)).is_ok();
         disk.crash(Keep::Some(operations));
-        let standing = open(&disk, &options(true)).unwrap().standing;
-        assert_eq!(standing, Standing::Lost, "after {operations}");
+        let history_state = open(&disk, &options(true)).unwrap().history_state;
+        assert_eq!(history_state, HistoryState::Lost, "after {operations}");
         assert!(history(&disk).contains(&crashed.content(&log).unwrap()));
         is_done
     });

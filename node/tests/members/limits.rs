@@ -187,10 +187,10 @@ fn probes_and_the_super_user_get_in_when_clients_have_taken_all_connections() {
     let mut clients: Vec<Client> = (0..3).map(|_| ensemble.client(1)).collect();
     assert!(ensemble.serves(1));
     let mut another = ensemble.client(1);
-    let mut who_cures = ensemble.client(1);
-    assert_eq!(who_cures.authenticate("super:test".into()).unwrap(), 0);
+    let mut who_fixes = ensemble.client(1);
+    assert_eq!(who_fixes.authenticate("super:test".into()).unwrap(), 0);
     assert!(another.answer().is_err(), "it is closed soon");
-    assert_eq!(who_cures.create("/a").unwrap(), 0);
+    assert_eq!(who_fixes.create("/a").unwrap(), 0);
     assert!(
         clients
             .iter_mut()

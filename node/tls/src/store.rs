@@ -34,9 +34,9 @@ impl Store {
     /// Reads the keys and certificates in PEM. Line ends do not matter, and neither does text between the sections.
     pub fn from_pem(text: &str, password: &str) -> Result<Self, Error> {
         if text.contains("Proc-Type:") {
-            let cure =
+            let fix =
                 "its key is encrypted in OpenSSL's old way; convert it with `openssl pkcs8 -topk8`";
-            return Err(Error::Malformed(cure.into()));
+            return Err(Error::Malformed(fix.into()));
         }
         let lines = text.lines().filter(|line| !line.trim().starts_with('#'));
         let (text, mut store) = (lines.collect::<Vec<_>>().join("\n"), Self::default());
@@ -98,9 +98,8 @@ impl Store {
             }
             // Otherwise a CA could be missing, and nobody would know.
             _ if label.ends_with("CERTIFICATE") => {
-                let cure =
-                    "one of its certificates does not begin with -----BEGIN CERTIFICATE-----";
-                return Err(Error::Malformed(cure.into()));
+                let fix = "one of its certificates does not begin with -----BEGIN CERTIFICATE-----";
+                return Err(Error::Malformed(fix.into()));
             }
             _ => {}
         }

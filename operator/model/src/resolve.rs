@@ -10,7 +10,7 @@ use crate::observed::certificates::Certificates;
 use crate::observed::recovery::{Disk, Recovery};
 use crate::observed::{Answer, Observed};
 use crate::plan::take_over::resolve::OldSet;
-use crate::plan::{backup, leader, trial};
+use crate::plan::{backup, canary, leader};
 use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
@@ -21,13 +21,13 @@ use crate::wanted::working::Working;
 pub struct Facts {
     /// The time of the pass.
     pub now: Now,
-    /// The ensemble as its homes and members tell it, whatever its mode.
+    /// The ensemble as its volumes and members tell it, whatever its mode.
     pub found: Observed,
     /// The members' `zoo.cfg` files.
     pub files: BTreeMap<ServerId, String>,
     /// The members whose file names a Secret that is gone.
     pub lack_secret: BTreeSet<ServerId>,
-    /// The marks that a standby has left on the homes.
+    /// The marks that a standby has left on the volumes.
     pub marks: Vec<String>,
     /// The StatefulSet of a take-over.
     pub old_set: OldSet,
@@ -80,7 +80,7 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
     }
     observed.set_address_roles(status.server_ids.as_ref());
     observed.is_calm = leader::is_calm(&observed, status, facts.now);
-    observed.untried_roles = trial::untried_roles(cluster, status, &observed);
+    observed.untried_roles = canary::untried_roles(cluster, status, &observed);
     observed.edited_fields = Working::edited_fields(status, cluster);
     observed.backup = facts.backup.clone();
     observed.backup_sources = backup::sources(cluster, status, &observed);

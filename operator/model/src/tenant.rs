@@ -28,7 +28,7 @@ pub struct Tenant {
 pub struct NotReady {
     /// The reason of the condition.
     pub reason: &'static str,
-    /// The cause and its cure.
+    /// The cause and its fix.
     pub message: String,
 }
 

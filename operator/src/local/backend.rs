@@ -30,7 +30,7 @@ use crate::wanted::render::{
 
 use super::certificates::Folder;
 use super::files;
-use super::home::{
+use super::folders::{
     Dir, EnsembleRecord, MemberRecord, last_words, read_status, read_yaml, write_atomically,
     write_status, write_yaml,
 };
@@ -172,7 +172,7 @@ impl LocalBackend {
         killed
     }
 
-    /// The last known membership, without members whose home is gone.
+    /// The last known membership, without members whose volume is gone.
     fn remembered(&self) -> Option<Membership> {
         let recorded = self.status.membership.as_ref()?;
         Some(recorded.placed(0, |id| self.address(id)))
@@ -208,7 +208,7 @@ impl LocalBackend {
 
     /// Forgets a member that does not run and whose folder has been deleted. A folder that exists but is empty may be
     /// an unmounted disk, so its member is kept.
-    fn forget_the_homeless(&mut self) {
+    fn forget_deleted_members(&mut self) {
         let (dir, notes) = (&self.dir, &mut self.notes);
         self.members.retain(|id, member| {
             let instance = member.process.instance(true);
@@ -303,15 +303,15 @@ impl LocalBackend {
         observed: &Observed,
         id: ServerId,
     ) -> Result<(), BackendError> {
-        let (node, home) = (self.node.clone(), self.dir.member(id));
+        let (node, member_dir) = (self.node.clone(), self.dir.member(id));
         self.render(desired, observed, id)?;
         let member = self.member(id)?;
         member.record.started = true;
         member.stage = desired.voter.stage;
         member.record.template_hash = Some(desired.template(member.record.role).hash.clone());
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
-        write_yaml(&home.record_file(), &member.record)?;
-        member.process.start(&node, &home)
+        write_yaml(&member_dir.record_file(), &member.record)?;
+        member.process.start(&node, &member_dir)
     }
 
     /// Writes a member's `zoo.cfg`.
@@ -321,11 +321,19 @@ impl LocalBackend {
         observed: &Observed,
         id: ServerId,
     ) -> Result<(), BackendError> {
-        let (home, record) = (self.dir.member(id), self.member(id)?.record.clone());
+        let (member_dir, record) = (self.dir.member(id), self.member(id)?.record.clone());
         let (folders, password) = ((&self.certificates, &self.sites), &self.super_password);
-        let text = files::render(desired, observed, folders, password, &home, id, &record);
-        let homes = self.members.keys().map(|id| self.dir.member(*id));
-        let existing = homes.filter_map(|home| home.read_zoo_cfg());
+        let text = files::render(
+            desired,
+            observed,
+            folders,
+            password,
+            &member_dir,
+            id,
+            &record,
+        );
+        let volumes = self.members.keys().map(|id| self.dir.member(*id));
+        let existing = volumes.filter_map(|member_dir| member_dir.read_zoo_cfg());
         let kept = self
             .sites
             .session_secret()
@@ -336,7 +344,7 @@ impl LocalBackend {
             let (key, value) = NO_NEW_HISTORY;
             text += &format!("{key}={value}\n");
         }
-        write_atomically(&home.zoo_cfg(), &text)
+        write_atomically(&member_dir.zoo_cfg(), &text)
     }
 
     async fn reconfigure(&self, observed: &Observed, change: Change) -> Result<(), BackendError> {
@@ -442,10 +450,10 @@ impl LocalBackend {
     }
 
     fn retire(&mut self, id: ServerId, data: Retention) -> Result<(), BackendError> {
-        let home = self.dir.member(id);
+        let member_dir = self.dir.member(id);
         match data {
             Retention::Delete => {
-                home.delete()?;
+                member_dir.delete()?;
                 self.members.remove(&id);
                 Ok(())
             }
@@ -464,7 +472,7 @@ impl LocalBackend {
 impl Backend for LocalBackend {
     async fn observe(&mut self, cluster: &Cluster) -> Result<Observed, BackendError> {
         self.check_processes();
-        self.forget_the_homeless();
+        self.forget_deleted_members();
         self.certificates.read()?;
         let mut reports = ask_all(&self.contacts(), ask).await;
         reports.retain(|id, it| it.is_of(*id, |id| self.address(id)));

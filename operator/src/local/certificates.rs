@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use zoo::site::files::EDITION;
 
-use super::home::write_private;
+use super::folders::write_private;
 use crate::backend::BackendError;
 use crate::certificates::{CertSecret, Files, Reports, Store, TRUST_FILE, review};
 use crate::contact::Contact;

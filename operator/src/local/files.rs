@@ -1,7 +1,7 @@
 //! Writes a member's `zoo.cfg`.
 
 use super::certificates::{Folder, MEMBER_NAME};
-use super::home::{Home, MemberRecord};
+use super::folders::{MemberDir, MemberRecord};
 use super::sites::SiteFolders;
 use crate::certificates::{CertSecret, TRUST_FILE, key_file};
 use crate::membership::{Role, Server, ServerId};
@@ -18,11 +18,14 @@ pub(super) fn render(
     observed: &Observed,
     (certificates, sites): (&Folder, &SiteFolders),
     super_password: &str,
-    home: &Home,
+    member_dir: &MemberDir,
     id: ServerId,
     record: &MemberRecord,
 ) -> String {
-    let (data_dir, secret) = (home.data_dir(), certificates.secret(CertSecret::Members));
+    let (data_dir, secret) = (
+        member_dir.data_dir(),
+        certificates.secret(CertSecret::Members),
+    );
     let (key_store, trust_store) = (
         secret.join(key_file(Holder::Member(id))),
         secret.join(TRUST_FILE),
@@ -57,7 +60,7 @@ pub(super) fn render(
     sites.add_keys(observed, record.role, &mut template.keys);
     let (role, list) = observed.as_standby(id, record.role, &mut template.keys);
     let source = list.map_or_else(
-        || membership_source(home, record, observed, id),
+        || membership_source(member_dir, record, observed, id),
         MembershipSource::Servers,
     );
     zoo_cfg(&template, &place, role, &source)
@@ -68,13 +71,15 @@ pub(super) fn render(
 /// that do not vote, and those that were promoted before they had written their own entry. No server starts without
 /// that entry, so it is added to its own list if the committed one is unknown.
 fn membership_source(
-    home: &Home,
+    member_dir: &MemberDir,
     record: &MemberRecord,
     observed: &Observed,
     id: ServerId,
 ) -> MembershipSource {
-    let lists_source = home.read_zoo_cfg().is_some_and(|it| is_standby_file(&it));
-    let kept = home
+    let lists_source = member_dir
+        .read_zoo_cfg()
+        .is_some_and(|it| is_standby_file(&it));
+    let kept = member_dir
         .kept_membership()
         .filter(|_| record.started && !lists_source);
     let mut membership = observed.known().cloned().unwrap_or_default();

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::home::{folder, last_manifest};
+use super::folders::{folder, last_manifest};
 use crate::crd::{MANIFEST_FILE, ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::earlier::{as_accepted, validate_after};

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::home::MemberRecord;
+use super::folders::MemberRecord;
 use super::process::Process;
 use crate::observed::State;
 use crate::stage::TlsStage;

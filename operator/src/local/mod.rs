@@ -8,7 +8,7 @@ mod backend;
 mod certificates;
 mod console;
 mod files;
-mod home;
+mod folders;
 mod launch;
 mod manifest;
 mod member;
@@ -74,7 +74,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     let mut manifest =
         Manifest::open(&options.file, options.dir.as_deref()).map_err(StartError::Usage)?;
     let node = node_binary(options.node_binary.as_deref())?;
-    let dir = home::folder(options.dir.as_deref(), manifest.name());
+    let dir = folders::folder(options.dir.as_deref(), manifest.name());
     let mut backend = LocalBackend::open(&dir, manifest.name(), options.base_port, node)?;
     manifest.continue_from(backend.previous());
     let mut passes = Passes {

@@ -12,7 +12,7 @@ use zoo::answers::{SHUTDOWN_DELAY, STOP_TIME};
 use crate::backend::BackendError;
 use crate::observed::Instance;
 
-use super::home::Home;
+use super::folders::MemberDir;
 
 /// A member's process, or what is known about the last one.
 #[derive(Debug, Default)]
@@ -31,11 +31,17 @@ pub(super) struct Process {
 
 impl Process {
     /// Starts the member's program.
-    pub(super) fn start(&mut self, node: &Path, home: &Home) -> Result<(), BackendError> {
+    pub(super) fn start(
+        &mut self,
+        node: &Path,
+        member_dir: &MemberDir,
+    ) -> Result<(), BackendError> {
         let mut command = launcher("launch", node)?;
-        command.arg(home.zoo_cfg()).current_dir(home.path());
-        let stop_timeout = stop_timeout(&home.read_zoo_cfg().unwrap_or_default());
-        self.spawn(node, command, &home.log_file(), stop_timeout)
+        command
+            .arg(member_dir.zoo_cfg())
+            .current_dir(member_dir.path());
+        let stop_timeout = stop_timeout(&member_dir.read_zoo_cfg().unwrap_or_default());
+        self.spawn(node, command, &member_dir.log_file(), stop_timeout)
     }
 
     /// Starts another program.

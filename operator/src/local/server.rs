@@ -55,16 +55,16 @@ pub(super) fn zke() -> Result<PathBuf, String> {
     let places =
         Places::of_this_process().map_err(|error| format!("the path of this program: {error}"))?;
     places.find("zke").ok_or_else(|| {
-        let cure = "copy it there from the release archive, install it from a clone (cargo install --locked --path zke), or set ZKE";
-        format!("no zke at {} or on PATH: {cure}", places.own.with_file_name("zke").display())
+        let fix = "copy it there from the release archive, install it from a clone (cargo install --locked --path zke), or set ZKE";
+        format!("no zke at {} or on PATH: {fix}", places.own.with_file_name("zke").display())
     })
 }
 
 /// Checks the server that `--node-binary` names.
 pub(super) fn named(path: &Path) -> Result<PathBuf, String> {
     runnable(path).ok_or_else(|| {
-        let cure = "--node-binary must name an executable file";
-        format!("no server at {}: {cure}", path.display())
+        let fix = "--node-binary must name an executable file";
+        format!("no server at {}: {fix}", path.display())
     })
 }
 
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_server_the_error_names_the_places_and_the_cures() {
+    fn without_a_server_the_error_names_the_places_and_the_fixes() {
         let root = tempfile::tempdir().unwrap();
         let said = places(root.path()).search().unwrap_err();
         for words in [

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use zoo::site::{SITES, SITES_PORT};
 
 use super::certificates::{read_all, write_all};
-use super::home::{read_yaml, write_yaml};
+use super::folders::{read_yaml, write_yaml};
 use super::ports::Ports;
 use crate::backend::BackendError;
 use crate::certificates::{Files, Store, read_site_secret, seal_site_secret};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use super::home::{Dir, last_words};
+use super::folders::{Dir, last_words};
 use super::ports::Ports;
 use super::process::Process;
 use super::server;

@@ -179,7 +179,7 @@ impl World {
         if let Some(uid) = empty_dir_of(pod) {
             self.volumes.entry(uid).or_default();
         }
-        let uid = self.home_of(key, pod);
+        let uid = self.data_volume_of(key, pod);
         let busy = self
             .ensemble
             .servers
@@ -200,7 +200,7 @@ impl World {
 
     fn launch(&mut self, uid: &str, pod: &Value, run: &mut Run) -> Stage {
         let key = run.key.clone();
-        let Some(volume) = self.home_of(&key, pod) else {
+        let Some(volume) = self.data_volume_of(&key, pod) else {
             return Stage::BackOff(2);
         };
         let Some(id) = argument(pod, "--id").and_then(|id| id.parse().ok()) else {
@@ -306,7 +306,7 @@ impl World {
     }
 
     /// The volume under `/data`.
-    fn home_of(&self, key: &Key, pod: &Value) -> Option<String> {
+    fn data_volume_of(&self, key: &Key, pod: &Value) -> Option<String> {
         let volume = volume_at(pod, "/data")?;
         let Some(name) = volume["persistentVolumeClaim"]["claimName"].as_str() else {
             return empty_dir_of(pod);

@@ -170,7 +170,7 @@ fn deletion_waits() -> Scenario {
     )
 }
 
-/// Each obstacle is cured in the moment in which the next one appears, so no seat may move before the last phase.
+/// Each obstacle is fixed in the moment in which the next one appears, so no seat may move before the last phase.
 fn checked_first() -> Scenario {
     fn put_users(world: &mut World, users: Value) {
         let key = Key::new("secrets", "ns", "users");

@@ -189,7 +189,7 @@ async fn a_template_that_is_written_during_the_outage_reaches_the_voters() {
 #[tokio::test]
 async fn pods_that_cannot_start_any_more_get_the_template() {
     let ids = vec![ServerId(2), ServerId(3)];
-    for (reason, cure) in [
+    for (reason, fix) in [
         ("ImagePullBackOff", Step::Start { ids }),
         ("ContainerCreating", Step::Restart { id: ServerId(2) }),
     ] {
@@ -209,7 +209,7 @@ async fn pods_that_cannot_start_any_more_get_the_template() {
         );
         let later = Timestamp::from_second(1_003_600).unwrap();
         let outcome = pass(&ctx, api.ensemble(), api.view(), &mut memory, later).await;
-        assert_eq!(outcome.unwrap().plan.next, Some(cure));
+        assert_eq!(outcome.unwrap().plan.next, Some(fix));
     }
 }
 

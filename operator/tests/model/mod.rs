@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use operator::crd::spec::Retention;
 use operator::membership::{Address, Membership, Role, Server, ServerId};
-use operator::observed::{Answer, Condemned, Instance, Member, Observed, State};
+use operator::observed::{Answer, Instance, Member, Observed, State, Unrecoverable};
 use operator::plan::Step;
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::{Desired, desired};
@@ -29,7 +29,7 @@ pub(crate) struct Node {
     pub founder: bool,
     pub retired: bool,
     pub replaced: bool,
-    pub condemned: Option<Condemned>,
+    pub unrecoverable: Option<Unrecoverable>,
     pub undersized: bool,
     pub started: bool,
     pub running: bool,
@@ -143,7 +143,7 @@ impl World {
                 template_hash: node.hash.clone(),
                 stale_file: node.role == Role::Observer && !self.leads_to_others(node),
                 answer: Some(answer).filter(|_| node.running && node.silent == 0),
-                condemned: node.condemned.clone(),
+                unrecoverable: node.unrecoverable.clone(),
                 undersized: node.undersized,
                 ..Member::new(node.role, node.founder, address(*id))
             };
@@ -245,7 +245,7 @@ impl World {
             founder,
             retired: false,
             replaced: false,
-            condemned: None,
+            unrecoverable: None,
             undersized: false,
             started: false,
             running: false,
@@ -270,7 +270,7 @@ impl World {
             "member {id} cannot be started"
         );
         // A member with damaged data never serves again.
-        let warm_up = if node.condemned.is_some() {
+        let warm_up = if node.unrecoverable.is_some() {
             u32::MAX
         } else {
             3

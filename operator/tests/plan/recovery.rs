@@ -5,7 +5,7 @@ use std::time::Duration;
 use expect_test::expect;
 use operator::observed::backup::{Bucket, Shipper};
 use operator::observed::recovery::Disk;
-use operator::observed::{Answer, Condemned, Observed};
+use operator::observed::{Answer, Observed, Unrecoverable};
 use operator::plan::{Step, next};
 use operator::status::Now;
 use operator::wanted::backup::Source;
@@ -81,10 +81,10 @@ fn an_incomplete_copy_is_neither_offered_nor_taken() {
         survivors(&[(1, 0x100000005), (2, 0x100000009)])(world);
         member(world, 2).disk.as_mut().unwrap().can_vote = false;
     };
-    let consent = "repair: {recoverFrom: {member: 2, zxid: '0x100000009'}}";
+    let approval = "repair: {recoverFrom: {member: 2, zxid: '0x100000009'}}";
     check_now(
         "",
-        consent,
+        approval,
         newer_but_incomplete,
         expect![[r#"
         too few voters have data to elect a leader; status.copies lists the copies; to go on from the best one, run zke recover, or set spec.repair.recoverFrom: {member: 1, zxid: "0x100000005"}
@@ -122,10 +122,10 @@ fn until_takes_each_form_of_a_time_that_has_a_zone() {
 
 #[test]
 fn a_recovery_retires_the_others_before_it_seeds() {
-    let consent = "repair: {recoverFrom: {member: 2, zxid: '0x100000005'}}";
+    let approval = "repair: {recoverFrom: {member: 2, zxid: '0x100000005'}}";
     check_now(
         "",
-        consent,
+        approval,
         survivors(&[(2, 0x100000005)]),
         expect![[r#"
         recover from member 2 at 0x100000005
@@ -247,7 +247,8 @@ fn a_suspension_first_removes_a_voter_whose_volume_would_go_with_its_pod() {
         stop members 1, 2 and 3
     "#]],
     );
-    let doomed = |world: &mut Observed| member(world, 1).condemned = Some(Condemned::VolumeDeleted);
+    let doomed =
+        |world: &mut Observed| member(world, 1).unrecoverable = Some(Unrecoverable::VolumeDeleted);
     check_now(
         "",
         "suspended: true",
@@ -261,7 +262,7 @@ fn a_suspension_first_removes_a_voter_whose_volume_would_go_with_its_pod() {
 }
 
 #[test]
-fn a_wrong_backup_or_restore_is_refused_with_its_cure() {
+fn a_wrong_backup_or_restore_is_refused_with_its_fix() {
     let mut table = String::new();
     for spec in [
         "backup: {}",

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use operator::membership::ServerId;
-use operator::observed::{Condemned, Instance, Observed, VolumeRequest};
+use operator::observed::{Instance, Observed, Unrecoverable, VolumeRequest};
 use operator::plan::{carry_out, next};
 use operator::wanted::desired::desired;
 
@@ -11,7 +11,7 @@ use super::{at_rest, check_now, cluster, member, silence};
 fn condemn(id: u32) -> impl FnOnce(&mut Observed) {
     move |world| {
         let member = member(world, id);
-        member.condemned = Some(Condemned::StorageDamaged);
+        member.unrecoverable = Some(Unrecoverable::StorageDamaged);
         member.answer = None;
         member.instance = Instance::Failed;
     }
@@ -116,7 +116,7 @@ fn the_only_copy_of_the_data_is_never_given_up() {
     let one = "voters: {replicas: 1}";
     // Its volume is being deleted, but it still serves.
     let going = |world: &mut Observed| {
-        member(world, 1).condemned = Some(Condemned::VolumeDeleted);
+        member(world, 1).unrecoverable = Some(Unrecoverable::VolumeDeleted);
     };
     check_now(
         one,
@@ -242,10 +242,10 @@ fn the_last_copies_on_lasting_volumes_are_not_deleted() {
             let gone = member(&mut world, id);
             (gone.retired, gone.replaced) = (were_replaced, were_replaced);
         }
-        member(&mut world, 3).condemned = Some(Condemned::VolumeDeleted);
+        member(&mut world, 3).unrecoverable = Some(Unrecoverable::VolumeDeleted);
         carry_out(&to, &desired(&to), &mut world);
         let kept = world.members.len();
-        // The plan names a cure, and it works.
+        // The plan names a fix, and it works.
         let plan = next(&to, &desired(&to), &world).to_string();
         assert!(plan.contains("raise spec.voters.replicas"), "{plan}");
         let more = cluster("");
@@ -268,11 +268,11 @@ fn a_voter_that_a_removal_in_flight_needs_is_not_written_off() {
     member(&mut world, 2).answer.as_mut().unwrap().disk_blocked = true;
     let away = member(&mut world, 1);
     (away.instance, away.answer) = (Instance::Stopping, None);
-    away.condemned = Some(Condemned::NodeLost("its node n1".into()));
+    away.unrecoverable = Some(Unrecoverable::NodeLost("its node n1".into()));
     let is_written_off = said(&world).starts_with("replace member 1");
     // The node is back, and its kubelet ends the evicted pod.
     let back = member(&mut world, 1);
     (back.retired, back.replaced) = (is_written_off, is_written_off);
-    (back.instance, back.condemned) = (Instance::Stopped, None);
+    (back.instance, back.unrecoverable) = (Instance::Stopped, None);
     assert_eq!(said(&world), "start member 1");
 }

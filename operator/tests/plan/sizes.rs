@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use operator::membership::{Role, ServerId};
-use operator::observed::{Condemned, Instance, Trouble, TroubleKind};
+use operator::observed::{Instance, Trouble, TroubleKind, Unrecoverable};
 use operator::plan::{Step, carry_out, next};
 use operator::wanted::desired::desired;
 
@@ -336,7 +336,7 @@ fn a_dead_voter_leaves_before_one_that_serves_without_a_claim() {
         silence(2)(&mut world);
         let doomed = member(&mut world, 1);
         (doomed.retired, doomed.replaced) = (by_force, by_force);
-        doomed.condemned = (!by_force).then_some(Condemned::VolumeDeleted);
+        doomed.unrecoverable = (!by_force).then_some(Unrecoverable::VolumeDeleted);
         next(&to, &desired(&to), &world).to_string()
     });
     assert_eq!(plans, ["remove member 2 from the ensemble"; 2]);

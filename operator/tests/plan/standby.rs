@@ -3,7 +3,7 @@
 use expect_test::expect;
 use operator::crd::ZooKeeperEnsembleStatus;
 use operator::observed::follow::Position;
-use operator::observed::{Answer, Condemned, Observed, State};
+use operator::observed::{Answer, Observed, State, Unrecoverable};
 use operator::plan::{carry_out, plan};
 use operator::status::{Now, compute};
 use operator::wanted::desired::desired;
@@ -120,7 +120,7 @@ fn a_standby_is_scaled_and_restarted_without_a_reconfiguration() {
 #[test]
 fn a_member_with_a_lost_volume_is_replaced() {
     let (cluster, mut world) = (cluster(FOLLOW), at_rest(&cluster(FOLLOW)));
-    member(&mut world, 52).condemned = Some(Condemned::VolumeDeleted);
+    member(&mut world, 52).unrecoverable = Some(Unrecoverable::VolumeDeleted);
     carry_out(&cluster, &desired(&cluster), &mut world);
     assert_eq!(
         Vec::from_iter(world.members.keys().map(|id| id.0)),
@@ -132,7 +132,7 @@ fn a_member_with_a_lost_volume_is_replaced() {
 #[test]
 fn a_promotion_needs_a_stopped_source_a_quorum_and_the_last_transaction() {
     let electing = Answer::default;
-    for (zxids, source, consent, expected) in [
+    for (zxids, source, approval, expected) in [
         ([9, 8, 0], vec![electing()], "0x9", PROMOTED),
         ([8, 8, 8], vec![], "latest", PROMOTED),
         ([8, 8, 8], vec![], "0x9", "StandbyBehind"),
@@ -145,15 +145,15 @@ fn a_promotion_needs_a_stopped_source_a_quorum_and_the_last_transaction() {
         let mut world = cut_off(zxids);
         pass(&mut world, FOLLOW, &[leader(9)]);
         assert_eq!(
-            outcome(&mut world, &promote_at(consent), &source),
+            outcome(&mut world, &promote_at(approval), &source),
             expected,
-            "{zxids:?} at {consent}"
+            "{zxids:?} at {approval}"
         );
     }
 }
 
 #[test]
-fn a_forgotten_consent_does_not_promote_at_the_next_outage() {
+fn a_forgotten_approval_does_not_promote_at_the_next_outage() {
     let (mut world, latest) = (cut_off([9; 3]), promote_at("latest"));
     for source in [&[leader(9)][..], &[], &[]] {
         assert_eq!(outcome(&mut world, &latest, source), "SourceRan");

@@ -7,7 +7,7 @@ use operator::kubernetes::objects::member_config;
 use operator::membership::ServerId;
 use operator::observed::backup::Task;
 use operator::observed::seats::{Names, Occupant};
-use operator::observed::{Condemned, Instance, Observed, State};
+use operator::observed::{Instance, Observed, State, Unrecoverable};
 use operator::plan::take_over::check::OldServers;
 use operator::plan::{carry_out, next};
 use operator::stage::Servers;
@@ -55,7 +55,7 @@ fn moving(seats: u32) -> Cluster {
 
 fn untouched() -> Observed {
     let mut world = Observed::default();
-    (world.seats.survey, world.seats.replicas) = (Some(record(Phase::Watching)), 3);
+    (world.seats.inspection, world.seats.replicas) = (Some(record(Phase::Watching)), 3);
     world
 }
 
@@ -263,7 +263,7 @@ fn any_number_of_seats_is_reached_from_halfway_and_after_meddling() {
         |it| drop(it.members.remove(&ServerId(2))),
         |it| drop(it.seats.pods.remove(&ServerId(2))),
         |it| occupy(it, 2, Occupant::Placeholder(Task::Succeeded)),
-        |it| member(it, 2).condemned = Some(Condemned::VolumeDeleted),
+        |it| member(it, 2).unrecoverable = Some(Unrecoverable::VolumeDeleted),
     ];
     for (at, change) in changes.iter().enumerate() {
         for wanted in 0..=3 {
@@ -422,7 +422,7 @@ fn a_host_name_outlives_its_member() {
 }
 
 #[test]
-fn mistakes_in_the_manifest_come_with_their_cures() {
+fn mistakes_in_the_manifest_come_with_their_fixes() {
     let text = "{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {name: zk}, spec: {tls: {}, \
         aliases: [{service: zk-headless}, {service: a.b}, {service: c}, {service: c}], takeOver: {statefulSet: zk}}}";
     let problems = validate_all(text).unwrap_err();

@@ -1,7 +1,7 @@
 //! Voters that the quorum needs, though the answers that would say so are lost or older than the others.
 
 use operator::membership::{Role, ServerId};
-use operator::observed::{Answer, Instance, Member, Observed, State, Trial, UpdateSlot};
+use operator::observed::{Answer, Canary, Instance, Member, Observed, State, UpdateSlot};
 use operator::plan::{next, plan};
 use operator::wanted::desired::desired;
 
@@ -291,17 +291,17 @@ fn a_silent_voter_is_not_restarted_while_another_is_stopping() {
 }
 
 #[test]
-fn a_pod_that_starts_with_what_worked_is_not_cured_with_a_template_on_trial() {
-    for (trial, expected) in [
-        (Trial::Open, NO_STEP),
-        (Trial::Failed("proxy".into()), NO_STEP),
-        (Trial::Passed, "restart member 2"),
+fn a_pod_that_starts_with_what_worked_is_not_fixed_with_a_template_on_canary() {
+    for (canary, expected) in [
+        (Canary::Open, NO_STEP),
+        (Canary::Failed("proxy".into()), NO_STEP),
+        (Canary::Passed, "restart member 2"),
     ] {
         let mut world = at_rest("");
         world.untried_roles = vec![Role::Voter];
         let first = member(&mut world, 1);
         first.template_hash = Some(desired(&cluster(CHANGED)).voter.hash);
-        first.pod.trial = trial;
+        first.pod.canary = canary;
         let spared = member(&mut world, 2);
         spared.answer = None;
         spared.pod.ready = Some(false);

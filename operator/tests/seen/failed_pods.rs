@@ -69,7 +69,7 @@ fn it_is_started_if_a_leader_that_cannot_write_does_not_hand_over() {
 
 /// The kubelet of member 2 is dead, but its server follows. Somebody has deleted its pod and claim to have it replaced.
 #[test]
-fn it_does_not_wait_for_a_condemned_voter_that_cannot_end() {
+fn it_does_not_wait_for_a_unrecoverable_voter_that_cannot_end() {
     let mut scene = recovered();
     let deleted = json!({"metadata": {"deletionTimestamp": "2026-01-01T00:05:00Z"}});
     scene.seen.pods.remove(0);

@@ -50,9 +50,10 @@ fn the_first_members_are_made_until_each_has_a_home() {
 #[test]
 fn a_new_ensemble_is_made_smaller_only_while_it_certainly_has_no_history() {
     let mut scene = scene("voters: {replicas: 1}");
-    let unborn = json!({"metadata": {"annotations": {"zookeeper.ensemble.dev/unborn": "true"}}});
+    let unprovisioned =
+        json!({"metadata": {"annotations": {"zookeeper.ensemble.dev/unborn": "true"}}});
     (1..=2).for_each(|id| scene.claim(id, json!({"spec": {"volumeName": "v"}})));
-    scene.claim(3, unborn);
+    scene.claim(3, unprovisioned);
     scene.record(json!({"initial": {"voters": [1, 2, 3]}}));
     scene.check_plan(expect![[r#"
         delete the data of member 1

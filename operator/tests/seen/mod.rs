@@ -155,14 +155,14 @@ fn a_lost_node_is_waited_for_unless_the_manifest_says_how_long() {
         waiting for member 2 to become ready; member 2: its node n2 is not ready (since 00:00:00 UTC); bring the node back, delete it, or set spec.repair.afterNodeLost
     "#]]);
     scene.ensemble.spec.repair.after_node_lost = Some("11m".into());
-    assert_eq!(scene.member(2).condemned, None, "not yet");
+    assert_eq!(scene.member(2).unrecoverable, None, "not yet");
     scene.ensemble.spec.repair.after_node_lost = Some("10m".into());
     scene.check_plan(expect![[r#"
         replace member 2: its node n2 is lost
     "#]]);
     // Only the kubelet may be down while the member still serves.
     scene.tell(2, State::Follower);
-    assert_eq!(scene.member(2).condemned, None);
+    assert_eq!(scene.member(2).unrecoverable, None);
 }
 
 /// Only the kubelet is dead. Kubernetes deletes the pod after five minutes, and nobody ends its server. The member is not

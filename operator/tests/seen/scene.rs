@@ -298,7 +298,7 @@ fn words(observed: &Observed) -> String {
                 line.push_str(word);
             }
         }
-        if let Some(why) = &member.condemned {
+        if let Some(why) = &member.unrecoverable {
             line.push_str(&format!(" condemned({why:?})"));
         }
         if let Some(trouble) = &member.trouble {

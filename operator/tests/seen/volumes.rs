@@ -29,7 +29,7 @@ fn a_pod_that_only_fits_where_its_lost_volume_is() {
         {"matchExpressions": [{"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["z2"]}]}]}}}});
     scene.seen.volumes = vec![Arc::new(serde_json::from_value(volume).unwrap())];
     // A node in its zone exists, but is full.
-    assert_eq!(scene.member(2).condemned, None);
+    assert_eq!(scene.member(2).unrecoverable, None);
     scene.seen.nodes.remove(1);
     scene.check_plan(expect![[r#"
         replace member 2: the node that has its volume is lost
@@ -92,7 +92,7 @@ fn a_server_that_runs_again_is_not_damaged_for_what_ended_it_long_ago() {
 }
 
 #[test]
-fn a_log_volume_belongs_to_the_home() {
+fn a_log_volume_belongs_to_its_member() {
     // The third member was only partly created, which counts as not created at all.
     let mut scene = scene("storage: {log: {size: 10Gi}}");
     scene.claim(1, json!({}));

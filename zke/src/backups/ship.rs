@@ -141,7 +141,7 @@ impl Ship {
                 _ = terminate.recv() => {}
                 _ = interrupt.recv() => {}
             }
-            tracing::info!("shipping the last piece");
+            tracing::info!("shipping the last log segment");
         };
         let outcome = shipper.run(stop).await;
         shipper.close().await;
@@ -149,7 +149,7 @@ impl Ship {
             // The operator asks every second. The exit code would not reach it, because the pod is deleted.
             tokio::time::sleep(Duration::from_secs(4)).await;
         }
-        outcome.context("the last piece was not shipped")
+        outcome.context("the last log segment was not shipped")
     }
 }
 

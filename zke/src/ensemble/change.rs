@@ -16,7 +16,7 @@ pub enum Change {
     Restart(String),
     /// The epoch whose leader is to hand over, and perhaps its successor.
     MoveLeader(i64, Option<u32>),
-    /// The consent to a recovery.
+    /// The approval of a recovery.
     Recover(RecoverFrom),
     /// The value of `suspended`.
     Suspended(bool),
@@ -41,7 +41,7 @@ impl Change {
         match self {
             Self::Restart(at) => json!({"restartedAt": at}),
             Self::MoveLeader(epoch, to) => json!({"moveLeaderOfEpoch": epoch, "moveLeaderTo": to}),
-            // The null removes the member of an earlier consent.
+            // The null removes the member of an earlier approval.
             Self::Recover(from) => {
                 json!({"repair": {"recoverFrom": {"member": from.member, "zxid": from.zxid}}})
             }

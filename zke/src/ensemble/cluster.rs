@@ -151,7 +151,7 @@ pub(super) async fn answer<T>(request: impl Future<Output = kube::Result<T>>) ->
     let answered = tokio::time::timeout(TIMEOUT, request).await;
     match answered.context("the API server does not answer")? {
         Err(kube::Error::Api(status)) => {
-            let (exit, cure) = match status.code {
+            let (exit, fix) = match status.code {
                 401 => (Exit::Denied, ". Log in to the cluster again"),
                 403 => (
                     Exit::Denied,
@@ -161,7 +161,7 @@ pub(super) async fn answer<T>(request: impl Future<Output = kube::Result<T>>) ->
                 409 => (Exit::Conflict, ""),
                 _ => (Exit::Failed, ""),
             };
-            bail!(exit.because(format!("{}{cure}", status.message.trim())))
+            bail!(exit.because(format!("{}{fix}", status.message.trim())))
         }
         Err(error @ kube::Error::Service(_)) => {
             let cause = anyhow::Error::new(error).root_cause().to_string();

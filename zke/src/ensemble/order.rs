@@ -224,11 +224,11 @@ impl Order {
             .copies
             .iter()
             .filter(|it| !is_chosen || it.member == choice.from_member);
-        let from = copies.find_map(CopyStatus::consent);
+        let from = copies.find_map(CopyStatus::approval);
         let from = from.context("found no such copy that is intact; bring its member or the bucket back, or choose another")?;
         ensure!(
             status.spent_consent.as_ref() != Some(&from),
-            "the consent {from} is spent; remove spec.repair.recoverFrom, and try again"
+            "the approval {from} is spent; remove spec.repair.recoverFrom, and try again"
         );
         output::note(format!(
             "{name} in {} will begin anew from {} at {}.",
@@ -276,7 +276,7 @@ impl Order {
             record,
             max_wait,
         };
-        self.give(Change::Promote(guard.consent(proof).await?))
+        self.give(Change::Promote(guard.approval(proof).await?))
             .await
     }
 

@@ -24,7 +24,7 @@ impl Pods {
     pub(crate) async fn look_up(&mut self, mut hosts: BTreeSet<String>) {
         self.known.retain(|_, (_, at)| at.elapsed() < KEPT);
         hosts.retain(|host| !self.known.contains_key(host));
-        let find = |host| tokio::time::timeout(PATIENCE, self.find(host));
+        let find = |host| tokio::time::timeout(TIME_LIMIT, self.find(host));
         let found = join_all(hosts.iter().map(String::as_str).map(find)).await;
         let names = found
             .into_iter()
@@ -52,7 +52,7 @@ impl Pods {
     }
 }
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIME_LIMIT: Duration = Duration::from_secs(2);
 
 /// How long a name is trusted. The address of a deleted pod goes to another.
 const KEPT: Duration = Duration::from_secs(60);

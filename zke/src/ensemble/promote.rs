@@ -43,7 +43,7 @@ pub(super) struct Guard<'a> {
 
 impl Guard<'_> {
     /// The value for `promoteAt`, once the source is down and the standby has what it must have.
-    pub(super) async fn consent(&self, proof: Proof) -> Result<String> {
+    pub(super) async fn approval(&self, proof: Proof) -> Result<String> {
         let (name, title) = (self.name, self.place.title());
         if proof.accept_loss {
             let record = self.wait_for(0).await?;

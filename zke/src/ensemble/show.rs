@@ -308,7 +308,7 @@ fn replacements(ensemble: &ZooKeeperEnsemble, status: &ZooKeeperEnsembleStatus) 
 }
 
 pub(super) fn copies(all: &[CopyStatus]) -> Result<()> {
-    let best = all.iter().find(|it| it.consent().is_some());
+    let best = all.iter().find(|it| it.approval().is_some());
     let row = |it: &CopyStatus| {
         let until = it
             .until

@@ -45,7 +45,7 @@ impl Completer for Completion<'_, '_> {
                 let cx = &mut **self.cx.borrow_mut();
                 let found = self
                     .runtime
-                    .block_on(async { tokio::time::timeout(PATIENCE, paths(cx, &word)).await? });
+                    .block_on(async { tokio::time::timeout(TIME_LIMIT, paths(cx, &word)).await? });
                 // Tab only beeps. The command will tell the reason.
                 return Ok((start, found.unwrap_or_default()));
             }
@@ -121,4 +121,4 @@ fn quote(text: &str) -> String {
         .collect()
 }
 
-const PATIENCE: Duration = Duration::from_millis(1500);
+const TIME_LIMIT: Duration = Duration::from_millis(1500);

@@ -70,12 +70,12 @@ pub(super) fn code(error: &anyhow::Error) -> Option<ErrorCode> {
 
 async fn ask(session: &Client, window: Duration) -> Result<Activity> {
     let window_ms = window.as_millis() as i32;
-    let answer = timeout(PATIENCE, session.request(Request::Top { window_ms })).await;
+    let answer = timeout(TIME_LIMIT, session.request(Request::Top { window_ms })).await;
     match answer.ok().context("it does not answer")?? {
         Response::Top(activity) => Ok(activity),
         _ => bail!("it has answered another request"),
     }
 }
 
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIME_LIMIT: Duration = Duration::from_secs(3);
 const TOO_OLD: &str = "it takes no samples: it is Apache's server, or older than 0.3.0";

@@ -160,7 +160,7 @@ impl Side {
     /// Waits until the ensemble matches its spec, and returns its client addresses.
     pub(super) fn at_rest(&mut self) -> Result<Vec<SocketAddr>> {
         let at_rest = || Ok(self.operator.status()?.filter(|it| it.at_rest));
-        Ok(wait_for(self.name, PATIENCE, at_rest)?.serving())
+        Ok(wait_for(self.name, TIME_LIMIT, at_rest)?.serving())
     }
 
     pub(super) fn status(&self) -> Result<Value> {
@@ -171,7 +171,9 @@ impl Side {
 
     pub(super) fn wait(&self, what: &str, holds: impl Fn(&Value) -> bool) -> Result<()> {
         let what = format!("{what} at {}", self.name);
-        wait_for(&what, PATIENCE, || Ok(holds(&self.status()?).then_some(())))
+        wait_for(&what, TIME_LIMIT, || {
+            Ok(holds(&self.status()?).then_some(()))
+        })
     }
 
     pub(super) fn wait_reason(&self, words: &str) -> Result<()> {
@@ -200,4 +202,4 @@ pub(super) const SECRET: &str = "home-site-eu";
 pub(super) const IDLE: Duration = Duration::from_secs(3);
 /// The network is the test's own, and the operator's free ports end below this one.
 const HOME_PORT: u16 = 32_100;
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIME_LIMIT: Duration = Duration::from_secs(120);

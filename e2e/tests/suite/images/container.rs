@@ -14,7 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
-pub(super) const PATIENCE: Duration = Duration::from_secs(180);
+pub(super) const TIME_LIMIT: Duration = Duration::from_secs(180);
 
 /// A network with nothing but loopback, so that the images can have their usual ports.
 pub(super) struct Network(Process);
@@ -158,14 +158,14 @@ impl Container<'_> {
     }
 
     pub(super) fn wait(&self, probe: &str) -> Result<()> {
-        let passed = wait_for(probe, PATIENCE, || Ok(self.run(probe).ok().map(drop)));
+        let passed = wait_for(probe, TIME_LIMIT, || Ok(self.run(probe).ok().map(drop)));
         passed.with_context(|| fs::read_to_string(self.path("log")).unwrap_or_default())
     }
 
     /// The last words of a start that must end with exit code 2.
     pub(super) fn refusal(&self) -> Result<String> {
         let mut server = self.start()?;
-        let status = wait_for("the refusal", PATIENCE, || Ok(server.0.try_wait()?))?;
+        let status = wait_for("the refusal", TIME_LIMIT, || Ok(server.0.try_wait()?))?;
         let log = fs::read_to_string(self.path("log"))?;
         ensure!(status.code() == Some(2), "{status}: {log}");
         Ok(log.lines().last().unwrap_or_default().into())
@@ -183,7 +183,7 @@ impl Process {
 
     pub(super) fn stop(mut self) -> Result<()> {
         kill_process(Pid::from_child(&self.0), Signal::TERM)?;
-        wait_for("the end", PATIENCE, || Ok(self.0.try_wait()?.map(drop)))
+        wait_for("the end", TIME_LIMIT, || Ok(self.0.try_wait()?.map(drop)))
     }
 }
 

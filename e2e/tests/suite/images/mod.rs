@@ -98,19 +98,19 @@ fn the_wrong_tag_names_the_right_one() -> Result<()> {
         let mut container = network.container(tag, "")?;
         let usual = container.start.clone();
         for (right, variables, data, start) in images.into_iter().filter(|it| it.0 != tag) {
-            let cure = format!("use the tag -{right} instead of -{tag}");
+            let fix = format!("use the tag -{right} instead of -{tag}");
             for command in [
                 format!("env {} {usual}", variables.replace(" & ", " ")),
                 start.into(),
             ] {
                 container.start = command;
                 let said = container.refusal()?;
-                assert!(said.contains(&cure), "{said}");
+                assert!(said.contains(&fix), "{said}");
             }
             container.start.clone_from(&usual);
             container.write(&format!("{data}/version-2/snapshot.0"), "")?;
             let said = container.refusal()?;
-            assert!(said.contains(&cure) && said.contains(data), "{said}");
+            assert!(said.contains(&fix) && said.contains(data), "{said}");
             assert!(!container.path(own).join("version-2").exists());
             fs::remove_dir_all(container.path(data))?;
             container.run("rm -f $ZOO_CONF_DIR/zoo.cfg")?;

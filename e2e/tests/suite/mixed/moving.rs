@@ -163,13 +163,13 @@ fn apaches_server_returns_on_its_old_disk_without_a_hole_or_is_refused() -> Resu
         take_seat(&mut ensemble, id, Kind::Ours)?;
     }
     ensemble.server(4).start()?;
-    let has_cure = |it: &Server| {
+    let has_fix = |it: &Server| {
         it.log()
             .lines()
             .any(|it| it.contains("refused server 4") && it.contains("version-2"))
     };
     wait_for("the refusal", MAX_WAIT, || {
-        Ok(ensemble.servers.iter().any(has_cure).then_some(()))
+        Ok(ensemble.servers.iter().any(has_fix).then_some(()))
     })?;
     ensure!(
         ensemble.server(4).srvr().is_none(),

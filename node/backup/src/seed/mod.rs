@@ -8,7 +8,7 @@
 //!                    done.json    5. ready.json is renamed; from then on, a repetition does nothing
 //! ```
 
-pub(crate) mod cures;
+pub(crate) mod fixes;
 mod membership;
 
 use std::fs;
@@ -115,13 +115,13 @@ pub async fn seed(
                 });
             }
             let may_be_empty = order.or_empty && own.is_none();
-            match order.cured(cx, now, &source, point, own) {
+            match order.fixed(cx, now, &source, point, own) {
                 Err(Error::NoBackup { .. }) if may_be_empty => {
                     create_dir(&order.path(""))?;
                     replace_file(&order.path(DONE), &encode_note(&Seeded::default()))?;
                     return Ok(Outcome::Empty);
                 }
-                cured => order.stage(cx, cured?)?,
+                fixed => order.stage(cx, fixed?)?,
             }
         }
         order.install().map(Outcome::Seeded)
@@ -177,7 +177,7 @@ impl Seed {
     }
 
     /// Reads the tree, and makes it safe. `own` is the data that it replaces.
-    fn cured(
+    fn fixed(
         &self,
         cx: &Work,
         now: Timestamp,
@@ -220,12 +220,12 @@ impl Seed {
                 "versions and sequence numbers of later writes may be given again, because {error}"
             )
         }));
-        let start = cures::start_above(highest)?;
+        let start = fixes::start_above(highest)?;
         let (sessions, ephemerals) = (replica.sessions().len(), replica.tree().ephemeral_count());
-        cures::end_sessions(now, &mut replica, start);
-        cures::raise(&mut replica, &floors);
+        fixes::end_sessions(now, &mut replica, start);
+        fixes::raise(&mut replica, &floors);
         replica.set_config(&self.config_text(start)?, start, now.as_millisecond());
-        warnings.extend(cures::certificate_warning(replica.tree()));
+        warnings.extend(fixes::certificate_warning(replica.tree()));
         let nodes = replica.tree().node_count() - 1;
         Ok((
             replica,

@@ -1,5 +1,5 @@
 //! The growing end of a history. Any number of shippers may hold it, and each may stop at any moment: all want the same name for
-//! the next piece, a create-only put lets one win, and the others go on behind it.
+//! the next segment, a create-only put lets one win, and the others go on behind it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::tenure::{IDLE_HEAD, Tenure};
 use crate::error::{Error, Result};
 use crate::folder::Folder;
-use crate::format::{self, Beginning, Head, Mark, Object, Origin, Piece};
+use crate::format::{self, Beginning, Head, Mark, Object, Origin, Segment};
 use crate::member::Member;
 use crate::work::Progress;
 
@@ -23,10 +23,10 @@ pub(super) struct Chain {
     pub(super) written: Option<Head>,
     /// The reason why the stored head is behind.
     pub(super) head_error: Option<String>,
-    /// The pieces that this shipper has written, passed or listed.
-    pub(super) pieces: BTreeSet<Zxid>,
-    /// The next piece ends once it has this size.
-    piece_bytes: usize,
+    /// The segments that this shipper has written, passed or listed.
+    pub(super) segments: BTreeSet<Zxid>,
+    /// The next segment ends once it has this size.
+    segment_bytes: usize,
 }
 
 /// The outcome of an attempt to continue a chain.
@@ -46,7 +46,7 @@ impl Chain {
     ) -> Result<bool> {
         let (zxid, file) = member.snapshot_now().await?;
         let (_, records) = member.log(zxid).await?;
-        // The next session's own record cures this.
+        // The next session's own record fixes this.
         let first = records
             .first()
             .filter(|first| first.zxid == zxid)
@@ -66,7 +66,7 @@ impl Chain {
             .await
     }
 
-    /// Finds the end of a history, and checks its last piece.
+    /// Finds the end of a history, and checks its last segment.
     pub(super) async fn attach(folder: Folder) -> Result<Self> {
         let Beginning { first, .. } = folder.note(Object::Beginning).await?;
         let head = folder.head(first).await?;
@@ -75,12 +75,12 @@ impl Chain {
             head,
             written: None,
             head_error: None,
-            pieces: BTreeSet::new(),
-            piece_bytes: FIRST_BYTES,
+            segments: BTreeSet::new(),
+            segment_bytes: FIRST_BYTES,
         };
-        if head.last != first && chain.end_of(head.piece).await? != Some(head.last) {
+        if head.last != first && chain.end_of(head.segment).await? != Some(head.last) {
             return Err(Error::damaged(
-                chain.folder.place(Object::Piece(head.piece)),
+                chain.folder.place(Object::Segment(head.segment)),
                 "it is missing, or does not end as head.json says",
             ));
         }
@@ -104,8 +104,8 @@ impl Chain {
             let first = records
                 .next()
                 .filter(|first| first.zxid == self.head.last.zxid);
-            let mut piece = match (first, part.start) {
-                (Some(first), _) if Mark::of(&first) == self.head.last => Piece::new(first),
+            let mut segment = match (first, part.start) {
+                (Some(first), _) if Mark::of(&first) == self.head.last => Segment::new(first),
                 (Some(_), _) | (None, LogStart::Forked | LogStart::TooNew) => {
                     return Ok(Extended::Stuck(Origin::Fork));
                 }
@@ -114,19 +114,19 @@ impl Chain {
                 }
             };
             self.head.lease = Some(tenure.lease(now + began.elapsed()));
-            records.for_each(|record| piece.push(record));
-            while piece.last.zxid < target && piece.bytes.len() < self.piece_bytes {
-                let mut records = member.log(piece.last.zxid).await?.1.into_iter();
-                if records.len() < 2 || records.next().as_ref() != Some(&piece.last) {
+            records.for_each(|record| segment.push(record));
+            while segment.last.zxid < target && segment.bytes.len() < self.segment_bytes {
+                let mut records = member.log(segment.last.zxid).await?.1.into_iter();
+                if records.len() < 2 || records.next().as_ref() != Some(&segment.last) {
                     return Err(Error::ensemble(format!(
                         "the server no longer has the log after {}",
-                        piece.last.zxid
+                        segment.last.zxid
                     )));
                 }
-                records.for_each(|record| piece.push(record));
+                records.for_each(|record| segment.push(record));
             }
-            if piece.last.zxid > self.head.last.zxid {
-                self.append(piece).await?;
+            if segment.last.zxid > self.head.last.zxid {
+                self.append(segment).await?;
             }
         }
         self.head.until = self.head.until.max(now);
@@ -135,7 +135,7 @@ impl Chain {
     }
 
     /// Writes the head if the chain has grown, or if its time is more than `slack` behind. If the store only keeps an older head,
-    /// as one with a retention policy does, that is noted in `head_error`: readers find the pieces behind it.
+    /// as one with a retention policy does, that is noted in `head_error`: readers find the segments behind it.
     pub(super) async fn write_head(&mut self, slack: Duration) -> Result<()> {
         let head = self.head;
         if self.written.is_some_and(|written| {
@@ -162,7 +162,7 @@ impl Chain {
         self.written.map(|head| head.until.max(head.last.time))
     }
 
-    /// Passes the pieces of other shippers, and own ones whose answers were lost. Returns true if there were any.
+    /// Passes the segments of other shippers, and own ones whose answers were lost. Returns true if there were any.
     pub(super) async fn follow(&mut self) -> Result<bool> {
         let before = self.head;
         while let Some(last) = self.end_of(self.head.last.zxid).await? {
@@ -171,19 +171,19 @@ impl Chain {
         Ok(self.head != before)
     }
 
-    async fn append(&mut self, piece: Piece) -> Result<()> {
+    async fn append(&mut self, segment: Segment) -> Result<()> {
         self.write_head(Duration::MAX).await?;
-        let (object, began) = (Object::Piece(self.head.last.zxid), Instant::now());
-        let (name, bytes) = (object.name(), piece.bytes.len());
-        let created = self.folder.bucket.create(&name, piece.bytes.into()).await;
-        self.piece_bytes = match created {
-            Ok(_) if began.elapsed() < PIECE_TIME => {
-                self.piece_bytes.max(2 * bytes).min(MOST_BYTES)
+        let (object, began) = (Object::Segment(self.head.last.zxid), Instant::now());
+        let (name, bytes) = (object.name(), segment.bytes.len());
+        let created = self.folder.bucket.create(&name, segment.bytes.into()).await;
+        self.segment_bytes = match created {
+            Ok(_) if began.elapsed() < SEGMENT_TIME => {
+                self.segment_bytes.max(2 * bytes).min(MOST_BYTES)
             }
             _ => bytes / 2,
         };
         if created? {
-            self.advance(Mark::of(&piece.last));
+            self.advance(Mark::of(&segment.last));
         } else if !self.follow().await? {
             let reason = "another write of it is still in progress".to_owned();
             return Err(Error::Bucket {
@@ -196,15 +196,16 @@ impl Chain {
     }
 
     fn advance(&mut self, last: Mark) {
-        self.pieces.insert(self.head.last.zxid);
-        (self.head.piece, self.head.last) = (self.head.last.zxid, last);
+        self.segments.insert(self.head.last.zxid);
+        (self.head.segment, self.head.last) = (self.head.last.zxid, last);
     }
 
-    async fn end_of(&self, piece: Zxid) -> Result<Option<Mark>> {
-        let Some(bytes) = self.folder.get(Object::Piece(piece)).await? else {
+    async fn end_of(&self, segment: Zxid) -> Result<Option<Mark>> {
+        let Some(bytes) = self.folder.get(Object::Segment(segment)).await? else {
             return Ok(None);
         };
-        let mut records = format::read_piece(self.folder.place(Object::Piece(piece)), piece, bytes);
+        let mut records =
+            format::read_segment(self.folder.place(Object::Segment(segment)), segment, bytes);
         Ok(records
             .try_fold(None, |_, record| record.map(Some))?
             .as_ref()
@@ -212,10 +213,10 @@ impl Chain {
     }
 }
 
-/// The size of the first piece, while the link's speed is unknown.
+/// The size of the first segment, while the link's speed is unknown.
 const FIRST_BYTES: usize = 1 << 20;
 /// This bounds the shipper's memory, and a single put can carry it.
 const MOST_BYTES: usize = 12 << 20;
 
-/// Pieces grow while they take less than this. So the head between them renews its lease in time, even on a slow link.
-const PIECE_TIME: Duration = Duration::from_secs(15);
+/// Segments grow while they take less than this. So the head between them renews its lease in time, even on a slow link.
+const SEGMENT_TIME: Duration = Duration::from_secs(15);

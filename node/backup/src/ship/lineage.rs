@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 use crate::folder::Folder;
 use crate::member::Member;
 use crate::record::Point;
-use crate::seed::cures::EPOCH_LEAP;
+use crate::seed::fixes::EPOCH_LEAP;
 use crate::stored::Stored;
 use crate::work::{Work, wait};
 

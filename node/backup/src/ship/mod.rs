@@ -37,13 +37,13 @@ pub struct Shipper {
 /// The settings of a shipper.
 #[derive(Clone)]
 pub struct ShipOptions {
-    /// The time between two pieces: 5 s by default.
+    /// The time between two segments: 5 s by default.
     pub interval: Duration,
     /// The time between two snapshots, each with its proof: an hour by default.
     pub prove_every: Duration,
     /// How far back a restore can reach, apart from gaps in the backup. By default nothing expires.
     pub keep: Option<Duration>,
-    /// Consent that any ensemble may begin a new history after this one; see [`Error::Stranger`].
+    /// Approval that any ensemble may begin a new history after this one; see [`Error::Stranger`].
     pub abandon: Option<u32>,
     /// A name that no copy of the ensemble has. After a restore, a shipper does not wait for an earlier one with this name.
     pub owner: Option<String>,
@@ -116,7 +116,7 @@ impl Shipper {
         self.state.subscribe()
     }
 
-    /// Ships and proves until `stop`, whatever fails. Then it ships a last piece, and returns the result of that.
+    /// Ships and proves until `stop`, whatever fails. Then it ships a last segment, and returns the result of that.
     pub async fn run(&self, stop: impl Future<Output = ()>) -> Result<()> {
         let ship = async {
             let mut warned = None;
@@ -148,7 +148,7 @@ impl Shipper {
                 .write_head(Duration::ZERO)
                 .await
         };
-        timeout(LAST_PIECE, last)
+        timeout(LAST_SEGMENT, last)
             .await
             .unwrap_or(Err(Error::Stopped))
     }
@@ -282,7 +282,7 @@ impl Shipper {
         loop {
             sleep(self.options.interval.saturating_mul(ROUNDS_A_PAGE * pages)).await;
             match self.list(&folder).await {
-                Ok(stored) => pages = 1 + (stored.listing.pieces.len() / 1000) as u32,
+                Ok(stored) => pages = 1 + (stored.listing.segments.len() / 1000) as u32,
                 Err(error) if error.is_damage() => return,
                 // The rounds report a store that fails.
                 Err(error) => tracing::debug!(%error, "could not list the backup"),
@@ -297,7 +297,7 @@ impl Shipper {
             .lock()
             .await
             .chain_in(folder)
-            .map(|it| it.pieces.clone());
+            .map(|it| it.segments.clone());
         let known = known.unwrap_or_default();
         let mut stored = Stored::open(folder.clone()).await?;
         if stored.ensure_listed(&known).is_err() {
@@ -306,8 +306,8 @@ impl Shipper {
             stored.ensure_listed(&known)?;
         }
         if let Some(chain) = self.rounds.lock().await.chain_in(folder) {
-            chain.pieces.retain(|name| !known.contains(name));
-            chain.pieces.extend(stored.listing.pieces.keys());
+            chain.segments.retain(|name| !known.contains(name));
+            chain.segments.extend(stored.listing.segments.keys());
             chain.written.take_if(|_| stored.head().is_err());
         }
         Ok(stored)
@@ -330,14 +330,14 @@ impl Shipper {
     }
 }
 
-/// The rounds between two listings, for each 1,000 pieces: 30 s by default.
+/// The rounds between two listings, for each 1,000 segments: 30 s by default.
 const ROUNDS_A_PAGE: u32 = 6;
 
 /// A gap is a warning for this long, so that the operator sees it.
 const GAP_SHOWN: Duration = Duration::from_mins(2);
 
-/// The time for the last piece. Kubernetes kills a pod after 30 s.
-const LAST_PIECE: Duration = Duration::from_secs(20);
+/// The time for the last segment. Kubernetes kills a pod after 30 s.
+const LAST_SEGMENT: Duration = Duration::from_secs(20);
 
 /// The pause after a failed proof. It doubles with each further one.
 const FIRST_RETRY: Duration = Duration::from_secs(60);

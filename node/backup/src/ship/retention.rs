@@ -12,7 +12,7 @@ use crate::format::Object;
 /// Keeps the newest proved snapshot that is older than `keep`, and the whole log after it. Of the later snapshots, it keeps
 /// those of the last 24 hours, the first of each day, and the newest. Nothing expires without a proved snapshot.
 ///
-/// Returns batches of proofs, snapshots and pieces. If they are deleted in this order, a crash leaves a whole history.
+/// Returns batches of proofs, snapshots and segments. If they are deleted in this order, a crash leaves a whole history.
 pub(crate) fn expired(
     now: Timestamp,
     keep: Duration,
@@ -44,10 +44,10 @@ pub(crate) fn expired(
             snapshots.map(Object::Snapshot).collect(),
         ]
     };
-    let pieces = listing.pieces.range(..=base).rev().skip(1);
-    let pieces = pieces.map(|(zxid, _)| Object::Piece(*zxid)).collect();
+    let segments = listing.segments.range(..=base).rev().skip(1);
+    let segments = segments.map(|(zxid, _)| Object::Segment(*zxid)).collect();
     // Thinning comes last, because a store with a retention policy refuses it.
-    Some([&unwanted(true)[..], &[pieces], &unwanted(false)].concat())
+    Some([&unwanted(true)[..], &[segments], &unwanted(false)].concat())
 }
 
 const DAY: Duration = Duration::from_hours(24);

@@ -14,7 +14,7 @@ use super::pipeline::Pending;
 use super::work::Work;
 use super::{Context, HOLD_MS, Member};
 use crate::limits::{self, Limit};
-use crate::peer::standing::Standing;
+use crate::peer::history_state::HistoryState;
 use crate::proto::election::PeerState;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::{SessionId, Time, Zxid};
@@ -57,7 +57,8 @@ impl Member {
     pub(super) fn begin_read_only_if_due(&mut self, cx: &mut Context<'_>) {
         let (peer, retry_ms) = (&self.peer, self.settings.tick_ms);
         let has_data = self.committed > Zxid::ZERO || peer.config().is_voter(peer.my_id());
-        let may_begin = has_data && peer.standing() == Standing::Whole && !peer.is_truncating();
+        let may_begin =
+            has_data && peer.history_state() == HistoryState::Whole && !peer.is_truncating();
         cx.maybe(
             self.service
                 .begin_read_only(cx.clock.now, retry_ms, may_begin),

@@ -30,15 +30,15 @@ pub(super) struct LocalSessions {
     tracker: SessionTracker,
     /// The sessions for which a leader has been sent `createSession`.
     upgrading: BTreeSet<SessionId>,
-    leader: Consent,
+    leader: Approval,
     /// The next search for expired sessions.
     sweep_at: Time,
 }
 
 /// The leader's attitude to writes of local sessions. One without `localSessionsEnabled` would tell their clients that they have
-/// expired, which happens while the key is rolled out. So a session that writes is upgraded, unless the leader has consented.
+/// expired, which happens while the key is rolled out. So a session that writes is upgraded, unless the leader has approved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Consent {
+enum Approval {
     /// It was sent a write of this unused session, which must fail in one way or another.
     Asked(SessionId),
     Given,
@@ -51,7 +51,7 @@ impl LocalSessions {
         Self {
             tracker: SessionTracker::new(Time(0), step_ms, []),
             upgrading: BTreeSet::new(),
-            leader: Consent::Refused,
+            leader: Approval::Refused,
             sweep_at: Time(0),
         }
     }
@@ -78,10 +78,10 @@ impl LocalSessions {
     /// Notes a commit. Returns true if it is an upgrade, which answers no request.
     pub(super) fn committed(&mut self, entry: &mut TxnEntry) -> bool {
         let (session, expired) = (entry.header.session, ErrorCode::SESSION_EXPIRED.0);
-        if self.leader == Consent::Asked(session) {
+        if self.leader == Approval::Asked(session) {
             self.leader = match entry.txn {
-                Txn::Error { code } if code == expired => Consent::Refused,
-                _ => Consent::Given,
+                Txn::Error { code } if code == expired => Approval::Refused,
+                _ => Approval::Given,
             };
         }
         match &mut entry.txn {
@@ -133,15 +133,15 @@ impl Member {
             .add(now, client.session, client.timeout_ms);
     }
 
-    /// Finds out if a new leader gives its [`Consent`]. The protocol has no packet for that.
-    pub(super) fn ask_for_consent(&mut self, cx: &mut Context<'_>) {
+    /// Finds out if a new leader gives its [`Approval`]. The protocol has no packet for that.
+    pub(super) fn ask_for_approval(&mut self, cx: &mut Context<'_>) {
         if let Some(leading) = self.service.leading() {
             leading.sessions.admit_local();
-            self.local.leader = Consent::Given;
+            self.local.leader = Approval::Given;
             return;
         }
         let (session, path, version) = (self.ids.allocate(), String::new(), -1);
-        self.local.leader = Consent::Asked(session);
+        self.local.leader = Approval::Asked(session);
         let request = WriteRequest::own(session, 1, &Request::Delete { path, version });
         self.send_to_leader(cx, request);
     }
@@ -179,7 +179,7 @@ impl Member {
             _ if decoded().is_ok_and(|request| creates_ephemeral(&request)) => {
                 self.policy.sessions == SessionKind::Upgradable
             }
-            _ => self.local.leader != Consent::Given,
+            _ => self.local.leader != Approval::Given,
         }
     }
 

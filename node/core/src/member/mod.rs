@@ -519,7 +519,7 @@ impl Member {
             self.service.begin(period, None);
         }
         if self.policy.has_local_sessions() {
-            self.ask_for_consent(cx);
+            self.ask_for_approval(cx);
         }
         if self.turns_clients_away() {
             self.close_known_clients(cx);

@@ -11,7 +11,7 @@ use crate::peer::effect::{Forward, Input, LinkId};
 use crate::peer::site::changes_membership;
 use crate::proto::client::{OpCode, Request, Response};
 use crate::proto::code::ErrorCode;
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::ForwardedRequest;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::SessionId;

@@ -8,8 +8,8 @@
 use super::{Peer, Role, Roles};
 use crate::peer::effect::{Leave, LinkId};
 use crate::peer::local::Context;
-use crate::proto::dialect::Extension;
 use crate::proto::election::Notification;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::zxid::ServerId;
 
@@ -66,15 +66,15 @@ impl Roles {
 
     fn links_for_alive(&self) -> Vec<LinkId> {
         let own = match &self.current {
-            Role::Leading(leader) => leader.dialects().collect(),
+            Role::Leading(leader) => leader.feature_levels().collect(),
             Role::Following(learner) | Role::Observing(learner) if learner.is_answered() => {
-                vec![(learner.link(), learner.dialect)]
+                vec![(learner.link(), learner.feature_level)]
             }
             _ => Vec::new(),
         };
-        let observers = self.relay.iter().flat_map(|relay| relay.dialects());
+        let observers = self.relay.iter().flat_map(|relay| relay.feature_levels());
         let all = own.into_iter().chain(observers);
-        all.filter_map(|(link, dialect)| dialect.has(Extension::Alive).then_some(link))
+        all.filter_map(|(link, feature_level)| feature_level.has(Extension::Alive).then_some(link))
             .collect()
     }
 }

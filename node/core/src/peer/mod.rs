@@ -34,9 +34,9 @@ use crate::peer::early::EarlyLearners;
 pub use crate::peer::effect::HOME;
 use crate::peer::effect::{Answer, Effect, Effects, Forward, Input, Leave, LinkId, Output};
 use crate::peer::election::{Elected, Election};
+pub use crate::peer::local::history_state;
+pub use crate::peer::local::history_state::Recovered;
 pub use crate::peer::local::standby::Standby;
-pub use crate::peer::local::standing;
-pub use crate::peer::local::standing::Recovered;
 use crate::peer::local::{Context, Local};
 pub use crate::peer::local::{PeerConfig, PeerOptions};
 use crate::peer::site::call::Call;
@@ -184,7 +184,7 @@ impl Peer {
     }
 
     /// If this process was suspended, does not count that time as silence of others. Inputs before the next tick see
-    /// the same delay; each excuses only what is new.
+    /// the same delay; each extends the deadlines only by what is new.
     pub(crate) fn notice_pause(&mut self, now: Time) {
         if now == self.stepped_at {
             return;
@@ -203,11 +203,11 @@ impl Peer {
         }
         match &mut self.roles.current {
             Role::Looking(election) if is_pause => {
-                election.excuse(now, &self.local);
+                election.extend_deadlines(now, &self.local);
             }
-            Role::Leading(leader) => leader.excuse(now, late_ms, &self.local),
+            Role::Leading(leader) => leader.extend_deadlines(now, late_ms, &self.local),
             Role::Following(learner) | Role::Observing(learner) => {
-                learner.excuse(now, late_ms, &self.local);
+                learner.extend_deadlines(now, late_ms, &self.local);
             }
             Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => {}
         }

@@ -27,7 +27,7 @@ impl Roles {
                     && learner.is_broadcasting()
                     && learner.relay.is_none()
                 {
-                    self.relay = Some(Relay::new(learner.link(), learner.dialect));
+                    self.relay = Some(Relay::new(learner.link(), learner.feature_level));
                 }
             }
             (Some(relay), Input::LinkUp(link)) if is_observers(link) => relay.link_up(cx, link),
@@ -76,7 +76,7 @@ impl Roles {
         }
     }
 
-    /// The observers also get a packet that ends the role, such as a farewell.
+    /// The observers also get a packet that ends the role, such as a handover notice.
     fn leaders_packet(
         &mut self,
         cx: &mut Context<'_>,

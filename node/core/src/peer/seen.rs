@@ -7,12 +7,12 @@ use super::{Peer, Role, Roles};
 use crate::peer::effect::LinkId;
 use crate::peer::election::vote::Vote;
 use crate::peer::local::Local;
-use crate::peer::local::standing::Standing;
+use crate::peer::local::history_state::HistoryState;
 use crate::peer::zab::leader::Leader;
 use crate::peer::zab::learner_link::LearnerLink;
 use crate::peer::zab::relay::Relay;
-use crate::proto::dialect::Extension;
 use crate::proto::election::PeerState;
+use crate::proto::feature_level::Extension;
 use crate::quorum::config::QuorumConfig;
 use crate::quorum::configs::Configs;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -155,8 +155,8 @@ impl Peer {
 
     /// The state of its own history, which decides if it may vote.
     #[must_use]
-    pub fn standing(&self) -> Standing {
-        self.local.standing
+    pub fn history_state(&self) -> HistoryState {
+        self.local.history_state
     }
 
     /// The last epoch that it promised to follow.
@@ -325,7 +325,7 @@ impl Peer {
 
     /// True if this server learns from a leader without the extension.
     pub(crate) fn leader_lacks(&self, extension: Extension) -> bool {
-        matches!(&self.roles.current, Role::Following(it) | Role::Observing(it) if !it.dialect.has(extension))
+        matches!(&self.roles.current, Role::Following(it) | Role::Observing(it) if !it.feature_level.has(extension))
     }
 
     /// On the leader: the number of proposals waiting for acks.

@@ -131,7 +131,7 @@ const FORGET: u64 = 16;
 /// too long. The limit adapts to its rhythm: Apache's leaders ping every half tick, ours much more often, and a server
 /// that stalls now and then gets more time than one that never does.
 ///
-/// Time for which this process was suspended does not count as silence: see [`excuse`](Self::excuse).
+/// Time for which this process was suspended does not count as silence: see [`extend_deadlines`](Self::extend_deadlines).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Silence {
     /// When the other server was last heard.
@@ -199,7 +199,7 @@ impl Silence {
     }
 
     /// This process was suspended for `ms`.
-    pub(crate) fn excuse(&mut self, now: Time, ms: u64, timing: &Timing) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, timing: &Timing) {
         self.quiet_since = self.quiet_since.after(ms).min(now);
         self.beat_at = self.beat_at.map(|at| at.after(ms).min(now));
         if ms >= timing.silence_min_ms {
@@ -294,7 +294,7 @@ mod tests {
         let mut silence = Silence::new(Time(0));
         (1..10).for_each(|n| silence.beat(Time(n * 200), &timing));
         // Suspended from 2,900 (100 ms before the limit) until 10,000.
-        silence.excuse(Time(10_000), 7_100, &timing);
+        silence.extend_deadlines(Time(10_000), 7_100, &timing);
         assert_eq!(silence.ends_at(&timing), Time(10_400));
         assert_eq!(silence.fresh_until(&timing), Time(3_000));
         // A beat that arrived meanwhile does not count as a gap of seven seconds.

@@ -19,7 +19,7 @@ use std::collections::VecDeque;
 use crate::member::work::{self, Work};
 use crate::member::{self, Action, Clock, Member};
 use crate::peer::effect::{Effect, Input, LogCommand};
-use crate::peer::standing::Standing;
+use crate::peer::history_state::HistoryState;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::Packet;
 use crate::replica::Replica;
@@ -400,7 +400,7 @@ impl Server {
                 if saved.is_some() && self.disk == DiskUse::Begun {
                     self.disk = DiskUse::Kept;
                     // Otherwise the peer says so later.
-                    if self.member.peer().standing() == Standing::Whole {
+                    if self.member.peer().history_state() == HistoryState::Whole {
                         out.steps.push(Step::Effect(Effect::HistoryWhole));
                     }
                 }

@@ -1,6 +1,6 @@
 //! A server loses its disk while one of Apache's leads.
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 
 use crate::liveness::net::Net;
 use crate::liveness::promises::{
@@ -56,7 +56,7 @@ fn a_server_has_again_what_it_acknowledged_before_it_votes() {
     assert!(written > before && net.committed() == before);
     net.kill(LOSER);
     start_without_disk(&mut net, LOSER);
-    let votes = |net: &Net| peer(net, LOSER).standing() == Standing::Whole;
+    let votes = |net: &Net| peer(net, LOSER).history_state() == HistoryState::Whole;
     assert!(net.run_until(net.now + 10_000, votes), "no vote");
     assert!(peer(&net, LOSER).last_logged() >= written);
 }

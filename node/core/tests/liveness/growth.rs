@@ -2,7 +2,7 @@
 
 use node_core::peer::Recovered;
 use node_core::peer::effect::Input;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 
 use crate::liveness::net::Net;
 use crate::liveness::promises::peer;
@@ -18,7 +18,7 @@ fn a_new_server_catches_up_though_writes_never_pause() {
         voters.into_iter().for_each(|id| net.start(id));
         assert!(net.run_until(3_000, |net| net.serving() == 3));
         let empty = Recovered {
-            standing: Standing::Lost,
+            history_state: HistoryState::Lost,
             ..Recovered::default()
         };
         write(&mut net, THREE);
@@ -32,6 +32,10 @@ fn a_new_server_catches_up_though_writes_never_pause() {
             net.step(FOUR, Input::Flushed(batch));
         }
         assert!(net.servers[&FOUR].serving, "{line} does not serve");
-        assert_eq!(peer(&net, FOUR).standing(), Standing::Whole, "{line}");
+        assert_eq!(
+            peer(&net, FOUR).history_state(),
+            HistoryState::Whole,
+            "{line}"
+        );
     }
 }

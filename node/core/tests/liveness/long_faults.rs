@@ -1,7 +1,7 @@
 //! Faults that have lasted for long must not slow down the ensemble once they are over, nor may those that only some servers have.
 
 use node_core::peer::effect::Input;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Recovered, Timing};
 use node_core::proto::quorum::Proposal;
 use node_core::zxid::{ServerId, Zxid};
@@ -226,7 +226,7 @@ fn a_server_that_once_lost_its_disk_counts_on_a_new_connection() {
         let mut net = Net::started(3);
         net.kill(ONE);
         let lost = Recovered {
-            standing: Standing::Lost,
+            history_state: HistoryState::Lost,
             ..Recovered::default()
         };
         // It asks more than once before the leader answers.

@@ -17,7 +17,7 @@ mod unknown_candidate;
 
 use net::Net;
 use node_core::peer::effect::Input;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Recovered, Timing};
 use node_core::proto::election::PeerState;
 use node_core::zxid::{Epoch, ServerId, Time};
@@ -117,7 +117,7 @@ fn who_was_given_everything_votes_though_the_giver_is_gone() {
     net.start(THREE);
     net.kill(ONE);
     let damaged = Recovered {
-        standing: Standing::Lost,
+        history_state: HistoryState::Lost,
         ..Recovered::default()
     };
     net.start_with(ONE, damaged);
@@ -374,7 +374,7 @@ fn who_may_not_vote_asks_often_who_leads() {
     let mut net = Net::started(3);
     net.ids().into_iter().for_each(|id| net.kill(id));
     let damaged = Recovered {
-        standing: Standing::Lost,
+        history_state: HistoryState::Lost,
         ..Recovered::default()
     };
     net.start_with(ONE, damaged);

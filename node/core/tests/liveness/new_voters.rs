@@ -1,7 +1,7 @@
 //! An observer forgets a promise, and then gets a vote. Nobody may rely on that promise any more when it acknowledges writes.
 
 use node_core::peer::effect::Input;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Recovered, Timing};
 use node_core::zxid::{Epoch, ServerId};
 
@@ -76,12 +76,12 @@ fn forgets_a_promise_before_it_gets_a_vote(loses_disk: bool) {
     };
     net.step(OTHER, down);
     net.heal(NEW, LEADER);
-    let standing = match loses_disk {
-        true => Standing::Lost,
-        false => Standing::Whole,
+    let history_state = match loses_disk {
+        true => HistoryState::Lost,
+        false => HistoryState::Whole,
     };
     let forgot = Recovered {
-        standing,
+        history_state,
         ..Recovered::default()
     };
     net.start_with(NEW, forgot);
@@ -135,7 +135,7 @@ fn all_servers_of_a_new_ensemble_vote_soon() {
     assert!(net.run_until(3_000, |net| net.leader() == Some(LEADER)));
     for id in [LOYAL, CANDIDATE] {
         let empty = Recovered {
-            standing: Standing::Empty,
+            history_state: HistoryState::Empty,
             ..Recovered::default()
         };
         net.start_with(id, empty);
@@ -143,7 +143,7 @@ fn all_servers_of_a_new_ensemble_vote_soon() {
     let ids = net.ids();
     let vote = |net: &Net| {
         ids.iter()
-            .all(|id| peer(net, *id).standing() == Standing::Whole)
+            .all(|id| peer(net, *id).history_state() == HistoryState::Whole)
     };
     assert!(net.run_until(net.now + 3_000, vote), "some have no vote");
 }
@@ -154,7 +154,7 @@ fn a_new_ensemble_outlives_a_first_leader_that_has_sent_nothing() {
     let mut net = Net::stopped(3, |_| Timing::default());
     for id in net.ids() {
         let empty = Recovered {
-            standing: Standing::Empty,
+            history_state: HistoryState::Empty,
             ..Recovered::default()
         };
         net.start_with(id, empty);

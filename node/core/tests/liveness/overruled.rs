@@ -1,6 +1,6 @@
 //! Servers that are ahead of a leader: by their history, or by a promise.
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Recovered, Timing};
 use node_core::zxid::Epoch;
 
@@ -23,7 +23,7 @@ fn an_earlier_repair_does_not_give_an_overruled_server_its_vote_back() {
     net.run_for(3_000);
     start_without_disk(&mut net, ONE);
     net.run_for(60_000);
-    assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
+    assert_eq!(peer(&net, ONE).history_state(), HistoryState::Whole);
     // Server 1 is cut off. The others lose their disks, and are declared new.
     for id in [TWO, THREE] {
         net.block_both(ONE, id);
@@ -35,7 +35,7 @@ fn an_earlier_repair_does_not_give_an_overruled_server_its_vote_back() {
     let written = write(&mut net, THREE);
     [TWO, THREE].into_iter().for_each(|id| net.heal(ONE, id));
     net.run_for(120_000);
-    assert_eq!(peer(&net, ONE).standing(), Standing::Lost);
+    assert_eq!(peer(&net, ONE).history_state(), HistoryState::Lost);
     // Both look for a leader.
     net.block_both(TWO, THREE);
     net.run_for(30_000);
@@ -43,7 +43,7 @@ fn an_earlier_repair_does_not_give_an_overruled_server_its_vote_back() {
         let has = net.servers[&id].applied.contains(&written);
         assert!(has, "an acknowledged write is lost on {id}");
     }
-    assert_eq!(peer(&net, ONE).standing(), Standing::Lost);
+    assert_eq!(peer(&net, ONE).history_state(), HistoryState::Lost);
 }
 
 /// Server 3 sleeps through the election of its successor. Whenever it wakes for a moment, it says that it leads.
@@ -86,10 +86,10 @@ fn a_candidate_gives_up_its_epoch_at_once_if_a_voter_has_promised_a_later_one() 
 }
 
 /// The disk of a server that has promised a much later epoch than the others know of.
-fn far_ahead(standing: Standing) -> Recovered {
+fn far_ahead(history_state: HistoryState) -> Recovered {
     Recovered {
         accepted_epoch: Epoch(300),
-        standing,
+        history_state,
         ..Recovered::default()
     }
 }
@@ -100,7 +100,7 @@ fn a_voter_that_is_many_epochs_ahead_and_always_late_is_taken_in() {
     let mut net = Net::started(3);
     net.servers.values_mut().for_each(|s| s.save_ms = 10);
     net.kill(ONE);
-    net.start_with(ONE, far_ahead(Standing::Whole));
+    net.start_with(ONE, far_ahead(HistoryState::Whole));
     let (begin, mut led_at, mut longest_ms) = (net.now, net.now, 0);
     while net.now < begin + 30_000 {
         let was_looking = net.is_looking(ONE);
@@ -127,7 +127,7 @@ fn a_damaged_voter_that_is_many_epochs_ahead_is_taken_in() {
     for voters in [3, 5] {
         let mut net = Net::started(voters);
         net.kill(ONE);
-        net.start_with(ONE, far_ahead(Standing::Lost));
+        net.start_with(ONE, far_ahead(HistoryState::Lost));
         net.run_for(10_000);
         assert_eq!(net.serving(), voters as usize, "{:?}", net.elections());
     }
@@ -139,7 +139,7 @@ fn a_server_that_refuses_the_epoch_of_a_leader_does_not_call_it_all_the_time() {
     let mut net = Net::reconfigurable(4, &[TWO, THREE, FOUR].map(voter).concat());
     [TWO, THREE, FOUR].into_iter().for_each(|id| net.start(id));
     assert!(net.run_until(3_000, |net| net.leader() == Some(FOUR)));
-    net.start_with(ONE, far_ahead(Standing::Whole));
+    net.start_with(ONE, far_ahead(HistoryState::Whole));
     net.run_for(5_000);
     assert_eq!(net.serving(), 4);
     // The leader dies while it sends the proposal.

@@ -1,6 +1,6 @@
 //! Random networks in which one quorum is fully connected. Whatever the other servers do, a leader must be found.
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Recovered, Timing};
 use node_core::proto::quorum::Proposal;
 use node_core::zxid::{Epoch, ServerId, Zxid};
@@ -16,7 +16,7 @@ fn disk(writes: u64) -> Recovered {
     let recent: Vec<_> = (1..=writes).map(proposal).collect();
     match recent.last() {
         None => Recovered {
-            standing: Standing::Lost,
+            history_state: HistoryState::Lost,
             ..Recovered::default()
         },
         Some(last) => Recovered {

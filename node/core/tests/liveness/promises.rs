@@ -1,6 +1,6 @@
 //! A server forgets a promise together with its disk. Nobody may rely on that promise any more when the server votes again.
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, Recovered, Timing};
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Proposal;
@@ -42,7 +42,7 @@ pub(crate) fn power_off(net: &mut Net, id: ServerId) -> Recovered {
 
 pub(crate) fn start_without_disk(net: &mut Net, id: ServerId) {
     let lost = Recovered {
-        standing: Standing::Lost,
+        history_state: HistoryState::Lost,
         ..Recovered::default()
     };
     net.start_with(id, lost);

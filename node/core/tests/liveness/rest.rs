@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use node_core::peer::effect::{Effect, Effects, Input, Output};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
 use node_core::proto::election::{Notification, PeerState};
 use node_core::quorum::config::QuorumConfig;
@@ -23,7 +23,7 @@ fn an_empty_server_that_reaches_only_the_leader_has_no_busy_timer() {
     net.start_with(
         ONE,
         Recovered {
-            standing: Standing::Empty,
+            history_state: HistoryState::Empty,
             ..Recovered::default()
         },
     );

@@ -1,7 +1,7 @@
 //! A server forgets a promise to a candidate that has no vote in the committed configuration.
 
 use node_core::peer::effect::Input;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::election::PeerState;
 
 use crate::liveness::net::Net;
@@ -73,7 +73,7 @@ fn a_forgotten_promise_to_a_joining_server_costs_no_write() {
         assert!(written == last || has, "an acknowledged write is lost");
         assert!(net.servers[&id].serving, "{id} does not serve");
     }
-    assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
+    assert_eq!(peer(&net, ONE).history_state(), HistoryState::Whole);
 }
 
 /// Servers 4 and 5 shall lose their votes. All have logged that when they lose the leader, server 3, which does not notice yet
@@ -154,7 +154,7 @@ fn a_forgotten_promise_to_a_leaving_server_costs_no_write() {
         assert!(has, "an acknowledged write is lost");
         assert!(net.servers[&id].serving, "{id} does not serve");
     }
-    assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
+    assert_eq!(peer(&net, ONE).history_state(), HistoryState::Whole);
 }
 
 /// The disk of server 2 is full, so the new configuration cannot be committed without server 1.
@@ -213,5 +213,5 @@ fn a_forgotten_promise_to_a_server_that_leaves_and_returns_costs_no_write() {
     net.run_for(90_000);
     let has = net.servers[&ONE].applied.contains(&written);
     assert!(has, "an acknowledged write is lost");
-    assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
+    assert_eq!(peer(&net, ONE).history_state(), HistoryState::Whole);
 }

@@ -341,20 +341,15 @@ impl Checkers {
         );
     }
 
-    /// True if the history up to `zxid` is on the disks of a quorum. Servers in `excused` count too.
-    fn has_quorum(&self, config: &QuorumConfig, zxid: Zxid, excused: &BTreeSet<ServerId>) -> bool {
+    /// True if the history up to `zxid` is on the disks of a quorum. Servers in `exempt` count too.
+    fn has_quorum(&self, config: &QuorumConfig, zxid: Zxid, exempt: &BTreeSet<ServerId>) -> bool {
         let durable = |id: &ServerId| self.durable.get(id).is_some_and(|at| *at >= zxid);
-        is_quorum([config], |id| excused.contains(&id) || durable(&id))
+        is_quorum([config], |id| exempt.contains(&id) || durable(&id))
     }
 
-    /// Checks that a leader commits only in its own epoch, and only what is on the disks of a quorum. `excused` are
+    /// Checks that a leader commits only in its own epoch, and only what is on the disks of a quorum. `exempt` are
     /// servers that have lost their disks or follow a later leader.
-    pub(crate) fn leader_commits(
-        &mut self,
-        id: ServerId,
-        zxid: Zxid,
-        excused: &BTreeSet<ServerId>,
-    ) {
+    pub(crate) fn leader_commits(&mut self, id: ServerId, zxid: Zxid, exempt: &BTreeSet<ServerId>) {
         if self.zxids.last().is_some_and(|last| *last >= zxid) {
             return;
         }
@@ -364,7 +359,7 @@ impl Checkers {
         if let Some((config, next)) = quorums {
             for config in [&config, &next] {
                 assert!(
-                    self.has_quorum(config, zxid, excused),
+                    self.has_quorum(config, zxid, exempt),
                     "{id} committed {zxid} without a quorum that has it on disk: {:?}",
                     self.durable
                 );
@@ -385,11 +380,11 @@ impl Checkers {
         id: ServerId,
         configs: [&QuorumConfig; 2],
         last: Zxid,
-        excused: &BTreeSet<ServerId>,
+        exempt: &BTreeSet<ServerId>,
     ) {
         for config in configs {
             assert!(
-                self.has_quorum(config, last, excused),
+                self.has_quorum(config, last, exempt),
                 "{id} leads without a quorum that has its history up to {last} on disk: {:?}",
                 self.durable
             );

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{ServerId, SessionId};
 
@@ -75,7 +75,7 @@ fn a_follower_an_observer_or_the_leader_repairs_itself_even_if_servers_crash_mea
             begin(world);
             rot(world, victim);
             until_repaired(world, 1);
-            assert_ne!(world.peer(victim).standing(), Standing::Whole);
+            assert_ne!(world.peer(victim).history_state(), HistoryState::Whole);
             for id in world.ids() {
                 let pause = world.rng.range(0, 30);
                 world.run_for(pause);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use node_core::member::config_in;
 use node_core::peer::Recovered;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::quorum::Proposal;
 use node_core::proto::txn::TxnEntry;
 use node_core::quorum::config::QuorumConfig;
@@ -190,18 +190,18 @@ impl Disk {
         self.is_spoilt |= !self.began && !trusts;
         let before = self.sim.duplicate();
         let opened = store::open(&files, &options(usize::MAX, is_new, others))?;
-        if opened.standing != Standing::Whole && !self.is_spoilt {
+        if opened.history_state != HistoryState::Whole && !self.is_spoilt {
             // Open it again as the only voter. That fails with an error that says what is wrong.
             let files: Arc<dyn FileSystem> = Arc::new(before);
             let why = store::open(&files, &options(usize::MAX, is_new, false));
             panic!(
                 "a disk that only lost its power is taken for {:?}: {:?}",
-                opened.standing,
+                opened.history_state,
                 why.err().map(|error| error.to_string())
             );
         }
         (self.began, self.is_kept) = (true, true);
-        self.counts = opened.standing == Standing::Whole;
+        self.counts = opened.history_state == HistoryState::Whole;
         let log = TxnLog::open(opened.dirs.log_dir(), log_options())?.with_marks(opened.marks)?;
         let epochs = opened.epochs.epochs();
         self.current_epoch = epochs.current;
@@ -219,7 +219,7 @@ impl Disk {
             last_zxid: tree.replica.last_zxid(),
             recent: opened.recent.into_iter().skip(skipped).collect(),
             last_seen_config: config_in(tree.replica.tree()),
-            standing: opened.standing,
+            history_state: opened.history_state,
         };
         self.open = Some(Open {
             dirs: opened.dirs,

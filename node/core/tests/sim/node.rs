@@ -235,8 +235,8 @@ impl World {
         let is_new = |zxid: &Zxid| Some(zxid) > self.checkers.zxids.last();
         let zxids: Vec<Zxid> = self.nodes[&id].unapplied().filter(is_new).collect();
         for zxid in zxids {
-            let excused = self.excused(zxid.epoch());
-            self.checkers.leader_commits(id, zxid, &excused);
+            let exempt = self.exempt(zxid.epoch());
+            self.checkers.leader_commits(id, zxid, &exempt);
         }
     }
 
@@ -573,18 +573,17 @@ impl World {
         }
         let history = node.tree.history.iter().copied().chain(node.unapplied());
         let history: Vec<Zxid> = history.collect();
-        let excused = self.excused(role.epoch);
+        let exempt = self.exempt(role.epoch);
         let (peer, last) = (self.peer(id), history.last().copied());
         let configs = [&**peer.config(), &**peer.last_seen_config()];
         let last = last.unwrap_or_default();
-        self.checkers
-            .begins_with_quorum(id, configs, last, &excused);
+        self.checkers.begins_with_quorum(id, configs, last, &exempt);
         self.checkers.leader_established(id, role.epoch, &history);
     }
 
     /// Servers that may have acknowledged more of an epoch than is on their disks now: the disks were damaged since, or
     /// changed by a later leader.
-    fn excused(&self, epoch: Epoch) -> BTreeSet<ServerId> {
+    fn exempt(&self, epoch: Epoch) -> BTreeSet<ServerId> {
         let later = |node: &Node| {
             let member = node.member();
             member.is_some_and(|m| m.peer().accepted_epoch() > epoch)

@@ -163,9 +163,9 @@ fn all_serve(world: &mut World) -> bool {
         return true;
     }
     // A verdict that is on its way cannot know of these two.
-    let is_excused = [Fault::EmptyDisk, Fault::Reconfig].map(|it| world.counts.faults.get(&it));
+    let is_exempt = [Fault::EmptyDisk, Fault::Reconfig].map(|it| world.counts.faults.get(&it));
     assert!(
-        is_excused != [None; 2] && has_lost_its_quorum(world),
+        is_exempt != [None; 2] && has_lost_its_quorum(world),
         "no recovery: {}",
         world.condition()
     );

@@ -22,7 +22,7 @@ use crate::world::World;
 /// The client that restores.
 const RESTORER: usize = 0;
 /// Its longest wait for an answer.
-const PATIENCE_MS: u64 = 3000;
+const TIME_LIMIT_MS: u64 = 3000;
 
 /// Takes a copy of the tree, lets the clients change it, and restores it: under faults, and then without.
 pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
@@ -176,7 +176,7 @@ impl Attempt<'_> {
             let client = &w.clients[RESTORER];
             !client.restored.is_empty() || !client.is_open()
         };
-        world.run_until(world.now + PATIENCE_MS, has_news);
+        world.run_until(world.now + TIME_LIMIT_MS, has_news);
         world.clients[RESTORER].restored.pop_front()
     }
 
@@ -242,12 +242,12 @@ fn recover_others(world: &mut World) {
 
 /// Returns the server that has granted the restorer a new session.
 fn open_session(world: &mut World) -> Option<ServerId> {
-    world.run_until(world.now + PATIENCE_MS, World::is_healthy);
+    world.run_until(world.now + TIME_LIMIT_MS, World::is_healthy);
     world.leave(RESTORER, false);
     world.clients[RESTORER].lose_session();
     world.connect(RESTORER, false);
     let connection = world.clients[RESTORER].connection()?;
-    let is_open = world.run_until(world.now + PATIENCE_MS, |w| w.clients[RESTORER].is_open());
+    let is_open = world.run_until(world.now + TIME_LIMIT_MS, |w| w.clients[RESTORER].is_open());
     let server = world.connections.get(&connection).filter(|_| is_open)?.node;
     world.nodes[&server].serving.then_some(server)
 }

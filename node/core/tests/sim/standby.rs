@@ -4,7 +4,7 @@
 use node_core::limits::PROMOTION_EPOCHS;
 use node_core::peer::Standby;
 use node_core::peer::effect::RoleInfo;
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::client::Request;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
@@ -307,7 +307,7 @@ fn promote(world: &mut World) -> bool {
     let position = |id: ServerId| world.peer(id).standby_at().unwrap();
     let at = STANDBYS.map(position).into_iter().max().unwrap();
     let mut whole = STANDBYS.to_vec();
-    whole.retain(|id| world.peer(*id).standing() == Standing::Whole);
+    whole.retain(|id| world.peer(*id).history_state() == HistoryState::Whole);
     let Some(best) = whole
         .iter()
         .find(|id| position(**id) == at && whole.len() > 1)

@@ -9,7 +9,7 @@ use node_core::member::prep::PrepSettings;
 use node_core::member::session::{Secret, SessionIds};
 use node_core::member::{ClientPolicy, Clock, Member, MemberSettings, SessionKind};
 use node_core::peer::effect::{Input, LinkId};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, PeerConfig, PeerOptions, Standby, Timing};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::quorum::{ForwardedRequest, Proposal};
@@ -253,7 +253,7 @@ impl World {
         if !keeps_disk {
             self.checkers.has_forgotten(id);
         }
-        if recovered.standing != Standing::Whole {
+        if recovered.history_state != HistoryState::Whole {
             self.checkers.has_lost(id);
         }
         let applied = node.tree.replica.last_zxid();

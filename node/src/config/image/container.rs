@@ -67,15 +67,15 @@ pub fn check_data(own: [&Path; 2]) -> Result<(), ConfigError> {
             continue;
         }
         let (right, this, used) = (tag.name(), contract.name(), own[0].display());
-        let cure = format!("use the tag -{right} instead of -{this}, or take that volume away");
+        let fix = format!("use the tag -{right} instead of -{this}, or take that volume away");
         if !own.into_iter().any(has_data) {
             let text = format!(
-                "here is the data of another image, and this one would start empty in {used}; {cure}"
+                "here is the data of another image, and this one would start empty in {used}; {fix}"
             );
             return Err(ConfigError::Problems(vec![Problem::at(dir, None, text)]));
         }
         tracing::warn!(
-            "{} has data, but this server uses that in {used}; {cure}",
+            "{} has data, but this server uses that in {used}; {fix}",
             dir.display()
         );
     }

@@ -30,7 +30,9 @@ impl Task {
     pub(super) async fn long_read(&mut self) -> Option<()> {
         let (shared, asked) = (self.shared.clone(), Instant::now());
         let _only = self.in_line(pin!(shared.long_reads.lock())).await?;
-        let first = self.in_line(pin!(threads::join_slow_line())).await?;
+        let first = self
+            .in_line(pin!(threads::join_low_priority_queue()))
+            .await?;
         let began = self.in_line(pin!(threads::join_round())).await?;
         let mut input = Reader::new(self.copy_frame());
         let RequestHeader { xid, op } = input.read().ok()?;

@@ -60,7 +60,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 const FIRST_READ_BYTES: usize = 128;
 
 /// Time for the last answers to a client that may be gone.
-const FAREWELL: Duration = Duration::from_millis(limits::FAREWELL_MS);
+const LINGER: Duration = Duration::from_millis(limits::LINGER_MS);
 
 fn after(pause: Duration) -> tokio::time::Instant {
     tokio::time::Instant::now() + pause
@@ -135,12 +135,12 @@ pub async fn listen(
 }
 
 /// Removes the watches of connections that have `ended`. It does so in parts, because the driver needs the table for each change,
-/// and in the slow line, because thousands of connections can end at once.
+/// and in the low-priority queue, because thousands of connections can end at once.
 async fn forget_watches(shared: Arc<Shared>, ended: Arc<Notify>) {
     loop {
         ended.notified().await;
         while shared.watches.lock().has_ended() {
-            let _first = threads::join_slow_line().await;
+            let _first = threads::join_low_priority_queue().await;
             let began = threads::join_round().await;
             shared.watches.lock().remove_ended(WATCHES_AT_ONCE);
             threads::count_costly(began.elapsed());
@@ -180,7 +180,7 @@ struct Task {
     has_left: bool,
     /// True if the connection is in the queue of those that wait for room for a write.
     is_queued: bool,
-    /// True if its last costly request did take long. Then the next one waits in the slow line, even if there is time for it.
+    /// True if its last costly request did take long. Then the next one waits in the low-priority queue, even if there is time for it.
     was_slow: bool,
     /// The bytes that the next request counts for, if it is a write that has found no room. Saves decoding it for each retry.
     write_bytes: Option<usize>,
@@ -255,7 +255,7 @@ impl Drop for Task {
         shared.admission.leave(self.place);
         shared.last_touches.lock().extend(connection.take_touch());
         if shared.connections.lock().remove(&connection.id).is_none() {
-            shared.askers.lock().remove(&connection.id);
+            shared.word_callers.lock().remove(&connection.id);
         }
         self.report.send(Message::Closed(connection.clone()));
     }
@@ -316,8 +316,8 @@ impl Task {
             let Some(wait) = facts.wait() else { break };
             let timers = timers.get_or_insert_with(|| Timers::new(self.handshake_timeout()));
             was_closing = output == Output::Closing;
-            if wait.timeout == Timeout::NewFarewell {
-                timers.timeout.as_mut().reset(after(FAREWELL));
+            if wait.timeout == Timeout::NewLinger {
+                timers.timeout.as_mut().reset(after(LINGER));
             }
             if wait.pings == Pings::Unread {
                 self.notice_unread(pause);

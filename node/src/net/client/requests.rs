@@ -31,7 +31,7 @@ const READ_AHEAD: usize = 32;
 enum Batch {
     /// There may be more to do at once.
     More,
-    /// The next request is costly, and must wait in the slow line.
+    /// The next request is costly, and must wait in the low-priority queue.
     Costly,
     /// The next request is a step of SASL, which may block and so must not hold any lock.
     Sasl,
@@ -92,7 +92,7 @@ impl Task {
         // Whatever follows the word would count as the clients' memory while the caller waits for its turn.
         self.input = BytesMut::new();
         self.shared
-            .askers
+            .word_callers
             .lock()
             .insert(self.connection.id, self.connection.clone());
         self.count_buffers(&Unsent::default());
@@ -230,7 +230,7 @@ impl Task {
 
     /// Answers reads and collects writes until it must wait. Yields after each batch, so that others get a turn.
     async fn requests(&mut self, shared: &Shared) -> Pause {
-        let mut slow_line = None;
+        let mut low_priority = None;
         loop {
             let began = match threads::within_round() {
                 Some(now) if !self.connection.held.is_given_up() => Some(now),
@@ -249,7 +249,7 @@ impl Task {
                 };
             }
             if self.has_watches_to_resume() {
-                drop(slow_line);
+                drop(low_priority);
                 return match Box::pin(self.resume_watches()).await {
                     Some(()) => Pause::Sending,
                     None => self.end(),
@@ -258,14 +258,14 @@ impl Task {
             if self.input.is_empty() && self.unreadable.is_none() {
                 return pause_for(&self.connection.outbox.lock()).unwrap_or(Pause::Input);
             }
-            let outcome = self.take_batch(shared, began, slow_line.take().is_some());
+            let outcome = self.take_batch(shared, began, low_priority.take().is_some());
             if matches!(outcome, Ok(Batch::More | Batch::Paused(Pause::Sending))) {
                 tokio::task::yield_now().await;
             }
             match outcome {
                 Ok(Batch::Paused(pause)) => return pause,
                 Ok(Batch::Costly) => {
-                    slow_line = self.in_line(pin!(threads::join_slow_line())).await
+                    low_priority = self.in_line(pin!(threads::join_low_priority_queue())).await
                 }
                 Ok(Batch::Sasl) => {
                     let frame = self.frame();
@@ -323,7 +323,7 @@ impl Task {
     }
 
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
-    /// the task is first in the slow line, or if there is time for it and its last one was quick.
+    /// the task is first in the low-priority queue, or if there is time for it and its last one was quick.
     fn batch(
         &mut self,
         shared: &Shared,
@@ -365,8 +365,8 @@ impl Task {
                 return Ok(batch);
             }
             let is_costly = self.is_costly(op, &replica);
-            if is_costly && !is_first && threads::must_join_slow_line(self.was_slow) {
-                return Ok(before_slow_line(n, &outbox));
+            if is_costly && !is_first && threads::has_low_priority(self.was_slow) {
+                return Ok(before_low_priority(n, &outbox));
             }
             let request = OneRequest {
                 connection: &connection,
@@ -575,9 +575,9 @@ fn is_list(op: OpCode) -> bool {
     )
 }
 
-/// The end of a batch that has `taken` some requests, and whose next one must wait in the slow line. The answers of the batch do not
+/// The end of a batch that has `taken` some requests, and whose next one must wait in the low-priority queue. The answers of the batch do not
 /// wait there. Events do, because there may always be another.
-fn before_slow_line(taken: usize, outbox: &Outbox) -> Batch {
+fn before_low_priority(taken: usize, outbox: &Outbox) -> Batch {
     match taken > 0 && !outbox.is_empty() {
         true => Batch::Paused(Pause::Sending),
         false => Batch::Costly,

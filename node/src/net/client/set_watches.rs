@@ -66,7 +66,9 @@ impl Task {
 
     /// Tries some of them again. `None` if the connection is to close.
     pub(super) async fn resume_watches(&mut self) -> Option<()> {
-        let _first = self.in_line(pin!(threads::join_slow_line())).await?;
+        let _first = self
+            .in_line(pin!(threads::join_low_priority_queue()))
+            .await?;
         let began = self.in_line(pin!(threads::join_round())).await?;
         let (ids, op) = (self.connection.ids.lock().clone(), OpCode::SetWatches2);
         let replica = self.shared.replica.read();

@@ -21,7 +21,7 @@ use rustls::{ServerConfig, ServerConnection};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::{FAREWELL, LISTEN_PAUSE, after};
+use super::{LINGER, LISTEN_PAUSE, after};
 use crate::clients::handshakes::{Handshakes, Step};
 use crate::config::Sessions;
 use crate::threads;
@@ -85,7 +85,7 @@ impl Socket {
                 return Err(ErrorKind::UnexpectedEof.into());
             }
             // A signature takes as long as a thousand reads, and all clients may come at once.
-            let first = threads::join_slow_line().await;
+            let first = threads::join_low_priority_queue().await;
             let began = threads::join_round().await;
             let received = tls.receive(&mut self.stream, input);
             threads::count_costly(began.elapsed());
@@ -174,7 +174,7 @@ impl Socket {
         }
         // Then the socket has room only when almost nothing is on its way.
         let _ = set_socket_send_buffer_size(&self.stream, 1);
-        let (until, mut pause) = (after(FAREWELL), Duration::from_millis(1));
+        let (until, mut pause) = (after(LINGER), Duration::from_millis(1));
         self.discard_input();
         while !self.has_room() && tokio::time::Instant::now() < until {
             tokio::time::sleep(pause).await;
@@ -186,7 +186,7 @@ impl Socket {
     /// Tells the client that nothing more comes, and waits until it has left or is silent. A request to a closed socket would make
     /// the client's next one fail, maybe before it has read the answers that have arrived.
     pub(super) async fn see_off(&mut self) {
-        let (until, mut input) = (after(FAREWELL), [0; 4096]);
+        let (until, mut input) = (after(LINGER), [0; 4096]);
         let mut goes_on = self.stream.shutdown().await.is_ok();
         while goes_on && tokio::time::Instant::now() < until {
             let read = tokio::time::timeout(LISTEN_PAUSE, self.stream.read(&mut input));

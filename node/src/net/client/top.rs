@@ -18,7 +18,7 @@ pub(super) async fn answer(shared: &Shared, window_ms: i32) -> Activity {
     let connections = Vec::from_iter(shared.connections.lock().values().cloned());
     let mut all = Vec::with_capacity(connections.len());
     for some in connections.chunks(CONNECTIONS_AT_ONCE) {
-        let _first = threads::join_slow_line().await;
+        let _first = threads::join_low_priority_queue().await;
         let began = threads::join_round().await;
         let (replica, watches) = (shared.replica.read(), shared.watches.lock());
         all.extend(some.iter().map(|it| {

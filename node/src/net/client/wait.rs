@@ -36,9 +36,9 @@ impl Facts<'_> {
     pub(super) fn wait(&self) -> Option<Wait> {
         let timeout = match self.output {
             // A client that sends nothing more may be gone, so answers that are still to come have a limited time.
-            Output::Done | Output::Owed if self.has_left => Timeout::NewFarewell,
-            Output::Closing if self.was_closing => Timeout::Farewell,
-            Output::Closing => Timeout::NewFarewell,
+            Output::Done | Output::Owed if self.has_left => Timeout::NewLinger,
+            Output::Closing if self.was_closing => Timeout::Linger,
+            Output::Closing => Timeout::NewLinger,
             _ if self.state == State::New || self.must_leave => Timeout::Admission,
             _ => Timeout::None,
         };
@@ -162,9 +162,9 @@ pub(super) enum Timeout {
     /// For the handshake, or for a connection above the limits.
     Admission,
     /// For the last answers.
-    Farewell,
+    Linger,
     /// The same, from now on.
-    NewFarewell,
+    NewLinger,
 }
 
 #[cfg(test)]
@@ -184,7 +184,7 @@ mod tests {
         driver owed due             | read Due
         driver owed half            | read Later
         lookahead owed              | idle
-        lookahead left              | Later NewFarewell
+        lookahead left              | Later NewLinger
         room                        | Later
         room full                   | Later
         room full due               | Unread
@@ -193,13 +193,13 @@ mod tests {
         blocked half                | write read Later
         blocked full due            | write Unread
         blocked reserved            | write Later Admission
-        left                        | read ends NewFarewell
-        left owed half due          | Due NewFarewell
-        left stale reserved         | NewFarewell
+        left                        | read ends NewLinger
+        left owed half due          | Due NewLinger
+        left stale reserved         | NewLinger
         left blocked full due       | write Due
-        closing due                 | write read Due NewFarewell
-        closing again left reserved | write Later Farewell
-        closing again ended due     | write Due Farewell";
+        closing due                 | write read Due NewLinger
+        closing again left reserved | write Later Linger
+        closing again ended due     | write Due Linger";
 
     fn facts(words: &str) -> Facts<'static> {
         let mut it = Facts {

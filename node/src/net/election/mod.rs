@@ -159,7 +159,7 @@ pub async fn run(
         peers: BTreeMap::new(),
         voters: vec![],
         uses_sightings: shared.config.tls.dials,
-        ack_timeout: shared.patience(limits::PEER_UNACKNOWLEDGED_MS),
+        ack_timeout: shared.time_limit(limits::PEER_UNACKNOWLEDGED_MS),
         report,
         events,
         connections: 0,

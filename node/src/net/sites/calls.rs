@@ -118,7 +118,7 @@ impl Call {
         for (host, port) in addresses {
             let connect = async {
                 let stream = crate::net::call(&shared.addresses, None, &host, port).await?;
-                crate::net::guard(&stream, shared.patience(limits::LEADER_UNACKNOWLEDGED_MS))?;
+                crate::net::guard(&stream, shared.time_limit(limits::LEADER_UNACKNOWLEDGED_MS))?;
                 connector.connect(name.clone(), stream).await
             };
             match timeout(CONNECT_TIME, connect)

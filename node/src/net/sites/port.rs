@@ -38,7 +38,7 @@ pub(crate) struct SitePort {
     /// The address of the quorum port.
     pub(crate) host: IpAddr,
     /// How long a site may be silent.
-    pub(crate) patience: Duration,
+    pub(crate) time_limit: Duration,
 }
 
 /// A caller that has proved its key, and sent its first line.
@@ -95,7 +95,7 @@ impl SitePort {
         stream: TcpStream,
         from: SocketAddr,
     ) -> Option<Caller> {
-        crate::net::guard(&stream, self.patience).ok()?;
+        crate::net::guard(&stream, self.time_limit).ok()?;
         let acceptor = TlsAcceptor::from(certificates.current().for_pinned_callers.clone());
         // Health checks and scanners fail here all the time, so that is no news.
         let stream = web::in_turn(acceptor.accept(stream)).await.ok()?;
@@ -142,7 +142,7 @@ impl SitePort {
     async fn take_reports(&self, mut caller: Caller) -> io::Result<()> {
         while self.answer(&mut caller).await? {
             let next = read_line(&mut caller.wire, &mut caller.input, Hello::parse);
-            caller.hello = timeout(self.patience, next).await??;
+            caller.hello = timeout(self.time_limit, next).await??;
         }
         caller.wire.hang_up().await;
         Ok(())
@@ -154,7 +154,7 @@ impl SitePort {
             caller.wire.hang_up().await;
             return Ok(());
         }
-        let greeting = timeout(self.patience, greeting(&mut caller)).await??;
+        let greeting = timeout(self.time_limit, greeting(&mut caller)).await??;
         let (fingerprint, id) = (caller.fingerprint, caller.hello.id);
         let mut admitted = self.shared.admitted_sites.subscribe();
         let revoked = async move {

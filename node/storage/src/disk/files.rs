@@ -19,7 +19,7 @@ use rustix::fs::{
 use rustix::io::Errno;
 
 use crate::StorageError;
-use crate::disk::pulse;
+use crate::disk::watchdog;
 
 /// Mode for opening a file for writing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -364,11 +364,11 @@ impl DiskFile for File {
 
     /// On macOS, both flushes of the standard library use `F_FULLFSYNC`, which also empties the drive's cache.
     fn sync_data(&self) -> io::Result<()> {
-        Self::sync_data(self).inspect(|()| pulse::beat())
+        Self::sync_data(self).inspect(|()| watchdog::beat())
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        Self::sync_all(self).inspect(|()| pulse::beat())
+        Self::sync_all(self).inspect(|()| watchdog::beat())
     }
 }
 

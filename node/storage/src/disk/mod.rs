@@ -4,5 +4,5 @@ pub(crate) mod atomic;
 pub mod dirs;
 pub(crate) mod dry_run;
 pub mod files;
-pub mod pulse;
 pub mod simulated;
+pub mod watchdog;

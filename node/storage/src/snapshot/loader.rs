@@ -85,7 +85,7 @@ impl SnapshotBody for Loader {
     fn feed(&mut self, bytes: &[u8]) -> Result<Fed, ConsumerError> {
         huge_pages::count(bytes.len());
         // A running server that loads a tree is alive.
-        crate::disk::pulse::beat();
+        crate::disk::watchdog::beat();
         let progress = self.reader.cut(bytes)?;
         if progress.done {
             // Damage must show here, where the caller can still turn to an older snapshot.

@@ -1,4 +1,4 @@
-//! The start from disk. A [survey] reads, the [verdict] decides, and a [repair] takes one step. Then all begins again.
+//! The start from disk. A [scan] reads, the [verdict] decides, and a [repair] takes one step. Then all begins again.
 //!
 //! Damage is never repaired by guessing. If other voters can have a good copy, the damaged files are set aside, and the
 //! server does not vote until a leader has sent it everything. If nobody else can have one, the server does not start.
@@ -6,7 +6,7 @@
 pub mod recovery;
 mod repair;
 mod replayer;
-mod survey;
+mod scan;
 mod verdict;
 
 use std::collections::VecDeque;
@@ -14,7 +14,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::quorum::Proposal;
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
@@ -29,11 +29,11 @@ use crate::notes::epoch::EpochFiles;
 use crate::notes::marks::{Known, Marks};
 use crate::notes::not_voting::{self, NotVoting};
 use recovery::Effort;
-use survey::Survey;
-use survey::history::History;
+use scan::Scan;
+use scan::history::History;
 use verdict::{Step, Verdict, verdict};
 
-pub use survey::history::{Recovered, recover};
+pub use scan::history::{Recovered, recover};
 
 /// Far more rounds than a start needs, unless the disk ignores its repairs.
 const ROUNDS_MAX: usize = 100;
@@ -79,7 +79,7 @@ pub struct Opened {
     /// The end of the log.
     pub recent: VecDeque<Proposal>,
     /// Says if that is everything the server ever had.
-    pub standing: Standing,
+    pub history_state: HistoryState,
     /// The cost of reading it.
     pub effort: Effort,
 }
@@ -111,13 +111,13 @@ fn run(
     // A process that was killed may have left directory entries that are not flushed yet.
     dirs.snap_dir().sync()?;
     dirs.log_dir().sync()?;
-    let (mut survey, mut history) = (Survey::read(&dirs)?, History::Unread);
+    let (mut scan, mut history) = (Scan::read(&dirs)?, History::Unread);
     for _ in 0..ROUNDS_MAX {
-        let (row, verdict) = verdict(&survey, history, options);
+        let (row, verdict) = verdict(&scan, history, options);
         tell(row);
-        let ((marks, epochs), recovered, standing) = match verdict {
+        let ((marks, epochs), recovered, history_state) = match verdict {
             Verdict::Read => {
-                history = History::read(&survey, options).unwrap_or_else(History::Failed);
+                history = History::read(&scan, options).unwrap_or_else(History::Failed);
                 continue;
             }
             Verdict::Repair(step) => {
@@ -125,23 +125,23 @@ fn run(
                     tell(&damage.to_string());
                 }
                 let was_taken = matches!(step, Step::TakeDeclaration);
-                repair::take(&survey, step, row)?;
-                (survey, history) = (Survey::read(&dirs)?, History::Unread);
+                repair::take(&scan, step, row)?;
+                (scan, history) = (Scan::read(&dirs)?, History::Unread);
                 // A declaration that cannot be removed never counts.
-                survey.is_declared_new &= !was_taken;
+                scan.is_declared_new &= !was_taken;
                 continue;
             }
             Verdict::Refuse(error) => return Err(error),
             Verdict::Start(whole) => {
-                let notes = repair::resume(&survey, &whole, options)?;
-                (notes, whole.recovered, Standing::Whole)
+                let notes = repair::resume(&scan, &whole, options)?;
+                (notes, whole.recovered, HistoryState::Whole)
             }
-            Verdict::StartEmpty(standing) => {
-                let notes = repair::begin(&survey, standing, options)?;
-                (notes, Recovered::empty(options.tree), standing)
+            Verdict::StartEmpty(history_state) => {
+                let notes = repair::begin(&scan, history_state, options)?;
+                (notes, Recovered::empty(options.tree), history_state)
             }
         };
-        if standing == Standing::Whole {
+        if history_state == HistoryState::Whole {
             marks.set_history_whole();
         }
         return Ok(Opened {
@@ -150,7 +150,7 @@ fn run(
             marks,
             replica: recovered.replica,
             recent: recovered.recent,
-            standing,
+            history_state,
             effort: recovered.effort,
         });
     }
@@ -161,13 +161,13 @@ fn run(
 /// Prepares the directories of a server that begins to keep data. Nothing in them counts until a snapshot is installed.
 pub fn empty(dirs: &DataDirs) -> Result<(Marks, EpochFiles), StorageError> {
     let why = "This server has only begun to keep its data.";
-    repair::take(&Survey::read(dirs)?, Step::SettleSnapshots, why)?;
-    let survey = Survey::read(dirs)?;
-    if matches!(survey.not_voting, None | Some(NotVoting::SettingAside)) || survey.has_strays() {
-        not_voting::set_aside(dirs, survey.not_voting, why)?;
+    repair::take(&Scan::read(dirs)?, Step::SettleSnapshots, why)?;
+    let scan = Scan::read(dirs)?;
+    if matches!(scan.not_voting, None | Some(NotVoting::SettingAside)) || scan.has_strays() {
+        not_voting::set_aside(dirs, scan.not_voting, why)?;
     } else {
         not_voting::clear(dirs)?;
         not_voting::write(dirs, NotVoting::Lost, why)?;
     }
-    repair::write_notes(&Survey::read(dirs)?, Known::default(), Zxid::ZERO)
+    repair::write_notes(&Scan::read(dirs)?, Known::default(), Zxid::ZERO)
 }

@@ -1,12 +1,12 @@
 //! Carries out a verdict. Only this part of a start writes, in an order that lets the power fail at any point.
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::replica::Replica;
 use node_core::zxid::{Epoch, Zxid};
 
 use super::StoreOptions;
-use super::survey::Survey;
-use super::survey::history::Whole;
+use super::scan::Scan;
+use super::scan::history::Whole;
 use super::verdict::Step;
 use crate::StorageError;
 use crate::disk::dirs::{self, DataDirs};
@@ -19,10 +19,10 @@ use crate::notes::{Note, initialize, log_ends, standalone};
 use crate::snapshot::{self, SnapshotWriter, body};
 
 /// Takes one step. `why` is for a person who reads the not-voting note.
-pub(super) fn take(survey: &Survey<'_>, step: Step, why: &str) -> Result<(), StorageError> {
-    let (dirs, note, log_dir) = (survey.dirs, survey.not_voting, survey.log.dir);
+pub(super) fn take(scan: &Scan<'_>, step: Step, why: &str) -> Result<(), StorageError> {
+    let (dirs, note, log_dir) = (scan.dirs, scan.not_voting, scan.log.dir);
     match step {
-        Step::SettleSnapshots => settle_snapshots(survey),
+        Step::SettleSnapshots => settle_snapshots(scan),
         Step::UseBackup => not_voting::remove(dirs),
         Step::ForbidTakingBack => {
             not_voting::forbid_taking_back(dirs)?;
@@ -37,9 +37,9 @@ pub(super) fn take(survey: &Survey<'_>, step: Step, why: &str) -> Result<(), Sto
             log_ends::cut(log_dir, truncation.last)?;
             txn_log::cut_file(log_dir, &truncation.file, truncation.len)
         }
-        Step::TakeOver(known) => take_over(survey, known),
+        Step::TakeOver(known) => take_over(scan, known),
         Step::NoteStandalone(known, since) => {
-            standalone::note(dirs, survey.alone, since, known.current)?;
+            standalone::note(dirs, scan.alone, since, known.current)?;
             Marks::create(log_dir, known).map(drop)
         }
         Step::FinishInstall(known, zxid) => {
@@ -93,24 +93,24 @@ fn explain(error: &StorageError) {
 
 /// Prepares the files of a server that starts with its history.
 pub(super) fn resume(
-    survey: &Survey<'_>,
+    scan: &Scan<'_>,
     whole: &Whole,
     options: &StoreOptions,
 ) -> Result<(Marks, EpochFiles), StorageError> {
-    let (dirs, snap_dir) = (survey.dirs, survey.snap.dir);
-    for name in survey.snapshots_with(".new") {
+    let (dirs, snap_dir) = (scan.dirs, scan.snap.dir);
+    for name in scan.snapshots_with(".new") {
         snap_dir.remove(&snap_dir.join(name))?;
     }
     // This comes before the marks. With them and without it, an unused server would pass for a member.
     if options.is_alone {
-        standalone::note(dirs, survey.alone, whole.end, whole.known.current)?;
+        standalone::note(dirs, scan.alone, whole.end, whole.known.current)?;
     }
-    let notes = write_notes(survey, whole.known, whole.recovered.replica.last_zxid())?;
+    let notes = write_notes(scan, whole.known, whole.recovered.replica.last_zxid())?;
     if !options.is_alone {
         snap_dir.discard(standalone::FILE)?;
     }
     if whole.recovered.is_log_only {
-        let names = survey.snap.names.iter();
+        let names = scan.snap.names.iter();
         for name in names.filter(|name| dirs::zxid_of(name, dirs::SNAPSHOT).is_some()) {
             not_voting::keep(snap_dir, "unfinished.", name)?;
         }
@@ -124,33 +124,33 @@ pub(super) fn resume(
 
 /// Writes the first files of a server without data. They count when the not-voting note is gone.
 pub(super) fn begin(
-    survey: &Survey<'_>,
-    standing: Standing,
+    scan: &Scan<'_>,
+    history_state: HistoryState,
     options: &StoreOptions,
 ) -> Result<(Marks, EpochFiles), StorageError> {
-    if standing != Standing::Whole {
-        return write_notes(survey, Known::default(), Zxid::ZERO);
+    if history_state != HistoryState::Whole {
+        return write_notes(scan, Known::default(), Zxid::ZERO);
     }
-    save_empty_tree(survey.dirs, options)?;
-    let notes = write_notes(survey, Known::default(), Zxid::ZERO)?;
+    save_empty_tree(scan.dirs, options)?;
+    let notes = write_notes(scan, Known::default(), Zxid::ZERO)?;
     if options.is_alone {
-        standalone::note(survey.dirs, Note::Missing, Zxid::ZERO, Epoch(0))?;
+        standalone::note(scan.dirs, Note::Missing, Zxid::ZERO, Epoch(0))?;
     }
-    log_place::complete(survey.dirs)?;
-    not_voting::remove(survey.dirs)?;
+    log_place::complete(scan.dirs)?;
+    not_voting::remove(scan.dirs)?;
     Ok(notes)
 }
 
 /// Writes the marks, each `log-place`, and the epoch files, for a log that ends with `last`. The marks do not claim that end:
 /// it may not be on stable storage until the log is opened for writing.
 pub(super) fn write_notes(
-    survey: &Survey<'_>,
+    scan: &Scan<'_>,
     known: Known,
     last: Zxid,
 ) -> Result<(Marks, EpochFiles), StorageError> {
-    let (snap, log) = (&survey.snap, &survey.log);
-    let mut link = Link::new(log.pair().or(snap.pair()).or(survey.begun));
-    let has_left_marks = survey.known().is_none() && snap.pair().is_some();
+    let (snap, log) = (&scan.snap, &scan.log);
+    let mut link = Link::new(log.pair().or(snap.pair()).or(scan.begun));
+    let has_left_marks = scan.known().is_none() && snap.pair().is_some();
     if has_left_marks {
         // New marks count their writes anew. So only a new number can show that the log's old directory has an older copy.
         link = Link::new(log.pair());
@@ -160,13 +160,13 @@ pub(super) fn write_notes(
     }
     let marks = Marks::create(log.dir, known)?;
     // A single directory is copied as a whole, so the log in it cannot be older than the snapshots.
-    if survey.are_apart {
+    if scan.are_apart {
         link.write_count = marks.write_count();
     }
-    let incomplete = survey.not_voting.map_or("", |_| log_place::INCOMPLETE);
-    let text = (link.note(survey.dirs) + incomplete).into_bytes();
+    let incomplete = scan.not_voting.map_or("", |_| log_place::INCOMPLETE);
+    let text = (link.note(scan.dirs) + incomplete).into_bytes();
     // The log's note comes last. On its own, it would mean that the log was used without these snapshots.
-    let sides = [snap].into_iter().chain(survey.are_apart.then_some(log));
+    let sides = [snap].into_iter().chain(scan.are_apart.then_some(log));
     for side in sides.filter(|side| has_left_marks || side.place.as_ref() != Some(&text)) {
         match side.dir.replace(&side.dir.join(log_place::FILE), &text) {
             // The older note still says that there is a log.
@@ -183,15 +183,15 @@ fn save_empty_tree(dirs: &DataDirs, options: &StoreOptions) -> Result<(), Storag
     body::write(file, &mut Replica::new(options.tree))
 }
 
-fn settle_snapshots(survey: &Survey<'_>) -> Result<(), StorageError> {
-    let dir = survey.snap.dir;
-    for (path, finished) in &survey.used_by_apache {
+fn settle_snapshots(scan: &Scan<'_>) -> Result<(), StorageError> {
+    let dir = scan.snap.dir;
+    for (path, finished) in &scan.used_by_apache {
         // Two files can have the same final name.
         if !snapshot::has_seal(dir, finished) {
             dir.publish(path, finished)?;
         }
     }
-    let mut unfinished = survey.snapshots_with(".tmp");
+    let mut unfinished = scan.snapshots_with(".tmp");
     unfinished.try_for_each(|name| dir.discard(name))
 }
 
@@ -208,21 +208,21 @@ fn move_notes_to_log(dirs: &DataDirs) -> Result<(), StorageError> {
 }
 
 /// Removes the notes about files that an Apache server has changed. The marks go last, because they show the change.
-fn take_over(survey: &Survey<'_>, mut known: Known) -> Result<(), StorageError> {
+fn take_over(scan: &Scan<'_>, mut known: Known) -> Result<(), StorageError> {
     // After a crash, the list of ends must not count as lost.
     known.has_ends = false;
-    Marks::create(survey.log.dir, known)?;
+    Marks::create(scan.log.dir, known)?;
     // A member's note stays. Apache's leaders compare only zxids, so they may have left its standalone writes in the log.
-    if matches!(survey.alone, Note::Whole(alone) if !alone.was_member()) {
-        survey.snap.dir.discard(standalone::FILE)?;
+    if matches!(scan.alone, Note::Whole(alone) if !alone.was_member()) {
+        scan.snap.dir.discard(standalone::FILE)?;
     }
     // The note of a finished repair stays. Without it, files that were set aside beside the log would show a missing disk.
-    if survey.not_voting.is_some() {
-        not_voting::remove(survey.dirs)?;
+    if scan.not_voting.is_some() {
+        not_voting::remove(scan.dirs)?;
     }
-    log_place::remove(survey.dirs)?;
-    survey.log.dir.discard(log_ends::FILE)?;
-    survey.log.dir.discard(marks::FILE)
+    log_place::remove(scan.dirs)?;
+    scan.log.dir.discard(log_ends::FILE)?;
+    scan.log.dir.discard(marks::FILE)
 }
 
 /// Removes the file `initialize`. The note takes its place first, so that it still counts after a crash or on a full disk.

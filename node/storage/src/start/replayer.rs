@@ -68,7 +68,7 @@ impl Replayer<'_, '_> {
             return;
         }
         // A running server that replays its log is alive.
-        crate::disk::pulse::beat();
+        crate::disk::watchdog::beat();
         if matches!(self.thread, Thread::Unstarted) {
             self.thread = self.start();
         }

@@ -1,14 +1,14 @@
-//! Decides what a start does next, from a survey alone. It touches no file.
+//! Decides what a start does next, from a scan alone. It touches no file.
 //!
 //! The first row that fits applies. Its label goes to the log, and `zookeeper-node check` prints it.
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::zxid::Zxid;
 
 use super::StoreOptions;
-use super::survey::Survey;
-use super::survey::apache::Truncation;
-use super::survey::history::{History, Whole};
+use super::scan::Scan;
+use super::scan::apache::Truncation;
+use super::scan::history::{History, Whole};
 use crate::StorageError;
 use crate::notes::marks::{self, Known};
 use crate::notes::not_voting::NotVoting::{self, Empty, Lost, New, SettingAside, TakingBack};
@@ -19,10 +19,10 @@ use Verdict::{Read, Refuse, Repair, Start, StartEmpty};
 pub(super) enum Verdict {
     /// Read snapshot and log, and decide again.
     Read,
-    /// Take one step, and survey again.
+    /// Take one step, and scan again.
     Repair(Step),
     Start(Box<Whole>),
-    StartEmpty(Standing),
+    StartEmpty(HistoryState),
     Refuse(StorageError),
 }
 
@@ -49,7 +49,7 @@ pub(super) enum Step {
 type Row = (&'static str, Verdict);
 
 #[rustfmt::skip]
-pub(super) fn verdict(found: &Survey<'_>, history: History, options: &StoreOptions) -> Row {
+pub(super) fn verdict(found: &Scan<'_>, history: History, options: &StoreOptions) -> Row {
     let [snap_dir, log_dir] = [found.snap.dir, found.log.dir].map(|dir| dir.path().to_owned());
     let has_apache_joined = found.epochs.has_apache_joined();
     match (found.not_voting, history) {
@@ -103,21 +103,21 @@ pub(super) fn verdict(found: &Survey<'_>, history: History, options: &StoreOptio
 
         // May an empty server vote?
         (Some(New), _) =>
-            ("this server was declared new: start as new", StartEmpty(Standing::Whole)),
+            ("this server was declared new: start as new", StartEmpty(HistoryState::Whole)),
         (Some(Lost), _) =>
-            ("this server has lost its data: start without a vote", StartEmpty(Standing::Lost)),
+            ("this server has lost its data: start without a vote", StartEmpty(HistoryState::Lost)),
         (Some(Empty), _) => match (options.trust_empty, options.others) {
-            (Some(true), _) => ("db.autocreate=true says that an empty server is new: start as new", StartEmpty(Standing::Whole)),
-            (Some(false), true) => ("db.autocreate=false says that data is lost: start without a vote", StartEmpty(Standing::Lost)),
+            (Some(true), _) => ("db.autocreate=true says that an empty server is new: start as new", StartEmpty(HistoryState::Whole)),
+            (Some(false), true) => ("db.autocreate=false says that data is lost: start without a vote", StartEmpty(HistoryState::Lost)),
             (Some(false), false) => ("the only voter has lost its data: refuse to start", Refuse(StorageError::Emptied { dir: snap_dir })),
-            (None, true) => ("this server is new, or has lost its disk: start without a vote", StartEmpty(Standing::Empty)),
-            (None, false) => ("the only voter has no data: start as new", StartEmpty(Standing::Whole)),
+            (None, true) => ("this server is new, or has lost its disk: start without a vote", StartEmpty(HistoryState::Empty)),
+            (None, false) => ("the only voter has no data: start as new", StartEmpty(HistoryState::Whole)),
         },
     }
 }
 
 #[rustfmt::skip]
-fn on_failure(found: &Survey<'_>, error: StorageError, options: &StoreOptions) -> Row {
+fn on_failure(found: &Scan<'_>, error: StorageError, options: &StoreOptions) -> Row {
     match error {
         error if !error.is_repairable() =>
             ("a file cannot be read: refuse to start", Refuse(error)),
@@ -136,7 +136,7 @@ fn on_failure(found: &Survey<'_>, error: StorageError, options: &StoreOptions) -
 }
 
 #[rustfmt::skip]
-fn on_whole(found: &Survey<'_>, whole: Box<Whole>, options: &StoreOptions) -> Row {
+fn on_whole(found: &Scan<'_>, whole: Box<Whole>, options: &StoreOptions) -> Row {
     let (is_member, note, end) = (!options.is_alone, found.snap.dir.join(standalone::FILE), whole.end);
     match found.alone {
         Note::Damaged if is_member =>

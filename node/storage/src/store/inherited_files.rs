@@ -9,7 +9,7 @@ use crate::StorageError;
 use crate::disk::files::{FileSystem, RealFiles};
 use crate::log::txn_log::{LogOptions, TxnLog};
 use crate::store::{self, Opened, StoreOptions};
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{SessionId, Zxid};
 
@@ -43,7 +43,7 @@ fn open(options: &StoreOptions) -> Result<Opened, StorageError> {
 /// Starts, writes one transaction, and stops. Returns the last zxid that the start found.
 fn run(options: &StoreOptions, zxid: i64) -> i64 {
     let opened = open(options).unwrap();
-    assert_eq!(opened.standing, Standing::Whole);
+    assert_eq!(opened.history_state, HistoryState::Whole);
     let small = LogOptions {
         preallocate_bytes: 1024,
         ..LogOptions::default()

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use node_core::peer::standing::Standing;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::SessionId;
 
@@ -80,15 +80,15 @@ fn damage(disk: &SimDisk) {
     disk.rot(log.unwrap(), |bytes| bytes.fill(0xff));
 }
 
-/// Name of a disk's state before a start, how to create it, and the standing of a server that is then declared new.
-type Before = (&'static str, fn(&SimDisk), Standing);
+/// Name of a disk's state before a start, how to create it, and the history state of a server that is then declared new.
+type Before = (&'static str, fn(&SimDisk), HistoryState);
 
 const BEFORE: [Before; 6] = [
-    ("nothing", |_| {}, Standing::Whole),
+    ("nothing", |_| {}, HistoryState::Whole),
     (
         "started before, and heard of no leader",
         |disk| drop(start(disk, &options())),
-        Standing::Whole,
+        HistoryState::Whole,
     ),
     (
         "the same, and did not ask whether others are empty",
@@ -103,16 +103,16 @@ const BEFORE: [Before; 6] = [
                 },
             ));
         },
-        Standing::Whole,
+        HistoryState::Whole,
     ),
-    ("data", with_data, Standing::Whole),
+    ("data", with_data, HistoryState::Whole),
     (
         "damaged data",
         |disk| {
             with_data(disk);
             damage(disk);
         },
-        Standing::Lost,
+        HistoryState::Lost,
     ),
     (
         "damaged data, found when it started before",
@@ -121,24 +121,28 @@ const BEFORE: [Before; 6] = [
             damage(disk);
             drop(start(disk, &options()));
         },
-        Standing::Lost,
+        HistoryState::Lost,
     ),
 ];
 
 #[test]
 fn a_server_declared_new_votes_only_if_nothing_can_have_been_lost() {
-    for (before, prepare, standing) in BEFORE {
+    for (before, prepare, history_state) in BEFORE {
         for dirs in [&[DATA] as &[&str], &[DATA_LOG], &[DATA, DATA_LOG]] {
             let disk = SimDisk::new();
             prepare(&disk);
             initialize(&disk, dirs);
             let had = before == "data";
             let opened = start(&disk, &options());
-            assert_eq!(opened.standing, standing, "{before}, {dirs:?}");
+            assert_eq!(opened.history_state, history_state, "{before}, {dirs:?}");
             assert_eq!(opened.replica.last_zxid() == Zxid(1), had, "{before}");
             assert!(!initialize_is_there(&disk), "{before}, {dirs:?}");
             drop(opened);
-            assert_eq!(start(&disk, &options()).standing, standing, "{before}");
+            assert_eq!(
+                start(&disk, &options()).history_state,
+                history_state,
+                "{before}"
+            );
         }
     }
 }
@@ -158,8 +162,8 @@ fn a_sole_voter_that_lost_everything_does_not_start_empty() {
         assert!(matches!(error, StorageError::Emptied { .. }) && error.is_damage());
     }
     initialize(&disk, &[DATA]);
-    assert_eq!(start(&disk, &alone).standing, Standing::Whole);
-    assert_eq!(start(&disk, &alone).standing, Standing::Whole);
+    assert_eq!(start(&disk, &alone).history_state, HistoryState::Whole);
+    assert_eq!(start(&disk, &alone).history_state, HistoryState::Whole);
 }
 
 /// The file was created while the server ran without a vote; then a leader sent it everything.
@@ -167,7 +171,7 @@ fn a_sole_voter_that_lost_everything_does_not_start_empty() {
 fn a_server_that_gets_a_history_is_no_longer_declared_new() {
     let disk = SimDisk::new();
     let opened = start(&disk, &options());
-    assert_eq!(opened.standing, Standing::Empty);
+    assert_eq!(opened.history_state, HistoryState::Empty);
     initialize(&disk, &[DATA]);
     trust(&opened.dirs, TreeOptions::default()).unwrap();
     assert!(!initialize_is_there(&disk));
@@ -187,7 +191,7 @@ fn a_server_declared_new_on_a_full_disk_is_new_once_there_is_room() {
     });
     let (room, opened) = opened.unwrap();
     assert!(room > 5, "{room}");
-    assert_eq!(opened.unwrap().standing, Standing::Whole);
+    assert_eq!(opened.unwrap().history_state, HistoryState::Whole);
 }
 
 #[test]
@@ -206,7 +210,7 @@ fn a_server_with_only_its_snapshots_has_lost_its_log() {
     let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
     let refused = open(&files, &alone).unwrap_err().to_string();
     assert!(refused.contains("/log/version-2 has no log"), "{refused}");
-    assert_eq!(start(&disk, &options()).standing, Standing::Lost);
+    assert_eq!(start(&disk, &options()).history_state, HistoryState::Lost);
 }
 
 /// The files are whole. An ensemble whose servers all run as the wrong user must not lose everything.
@@ -241,7 +245,7 @@ fn a_new_history_that_may_not_be_read_is_kept() {
     let refused = open(&files, &options());
     disk.set_faults(|faults| faults.refuses = None);
     let opened = start(&disk, &options());
-    assert_eq!(opened.standing, Standing::Whole);
+    assert_eq!(opened.history_state, HistoryState::Whole);
     assert_eq!(opened.replica.last_zxid(), Zxid(1));
     assert!(refused.is_err());
 }
@@ -259,12 +263,12 @@ fn a_declaration_that_cannot_be_removed_never_counts() {
         trust_empty,
         ..options()
     };
-    let standing = |trust_empty| open(&files, &options(trust_empty)).unwrap().standing;
-    assert_eq!(standing(None), Standing::Empty);
-    assert_eq!(standing(None), Standing::Empty);
+    let history_state = |trust_empty| open(&files, &options(trust_empty)).unwrap().history_state;
+    assert_eq!(history_state(None), HistoryState::Empty);
+    assert_eq!(history_state(None), HistoryState::Empty);
     // It does not keep a server that has data from starting.
-    assert_eq!(standing(Some(true)), Standing::Whole);
-    assert_eq!(standing(None), Standing::Whole);
+    assert_eq!(history_state(Some(true)), HistoryState::Whole);
+    assert_eq!(history_state(None), HistoryState::Whole);
 }
 
 #[test]

@@ -15,7 +15,7 @@ pub mod election;
 
 pub mod quorum;
 
-pub mod dialect;
+pub mod feature_level;
 
 /// The node that holds the membership.
 pub const CONFIG_NODE: &str = "/zookeeper/config";

@@ -28,9 +28,9 @@ const RECORDS_MOVES: i32 = 0x6d6f_7665;
 /// The leader's properties in LEADERINFO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderInfo {
-    /// [`PROTOCOL_VERSION`], or the number of a [dialect](super::dialect).
+    /// [`PROTOCOL_VERSION`], or the number of a [feature level](super::feature_level).
     pub protocol: i32,
-    /// True if `move` is appended, as in releases before 0.2.0. [`Self::dialect`] tells what the leader does.
+    /// True if `move` is appended, as in releases before 0.2.0. [`Self::feature_level`] tells what the leader does.
     pub records_moves: bool,
 }
 
@@ -78,7 +78,7 @@ const LATE_SYNCS: i32 = 0x7379_6e63;
 pub struct LearnerInfo {
     /// Its id.
     pub id: ServerId,
-    /// [`PROTOCOL_VERSION`], or the number of a [dialect](super::dialect).
+    /// [`PROTOCOL_VERSION`], or the number of a [feature level](super::feature_level).
     pub protocol: i32,
     /// The version of its committed configuration.
     pub config_version: Zxid,
@@ -237,7 +237,7 @@ pub enum Packet {
     /// leader → learner: a quorum has the history, so start serving.
     UpToDate,
     /// leader → learner, only among our servers: I step down on purpose, perhaps for this successor (docs/reference/protocol.md §4.13).
-    Farewell(Option<ServerId>),
+    HandoverNotice(Option<ServerId>),
     /// In both directions, only among our servers: my pings or answers wait for a flush or behind a large packet. It confirms nothing.
     Alive,
     /// In both directions, only among our servers: the state of the tree.
@@ -312,7 +312,7 @@ pub mod kind {
     pub const LEADER_INFO: i32 = 17;
     pub const ACK_EPOCH: i32 = 18;
     pub const INFORM_AND_ACTIVATE: i32 = 19;
-    pub const FAREWELL: i32 = 1000;
+    pub const HANDOVER_NOTICE: i32 = 1000;
     pub const ALIVE: i32 = 1001;
     pub const HEALTH: i32 = 1002;
 }
@@ -392,7 +392,11 @@ impl Packet {
                 Some(jute::encode(info)),
             ),
             Self::UpToDate => plain(kind::UP_TO_DATE, NO_ZXID, None),
-            Self::Farewell(next) => plain(kind::FAREWELL, NO_ZXID, next.as_ref().map(jute::encode)),
+            Self::HandoverNotice(next) => plain(
+                kind::HANDOVER_NOTICE,
+                NO_ZXID,
+                next.as_ref().map(jute::encode),
+            ),
             Self::Alive => plain(kind::ALIVE, NO_ZXID, None),
             Self::Health(it) => plain(kind::HEALTH, NO_ZXID, Some(jute::encode(it))),
             Self::Diff(zxid) => plain(kind::DIFF, *zxid, None),
@@ -498,7 +502,9 @@ impl Packet {
                 info: jute::decode(bytes)?,
             },
             kind::UP_TO_DATE => Self::UpToDate,
-            kind::FAREWELL => Self::Farewell(has_data.then(|| jute::decode(bytes)).transpose()?),
+            kind::HANDOVER_NOTICE => {
+                Self::HandoverNotice(has_data.then(|| jute::decode(bytes)).transpose()?)
+            }
             kind::ALIVE => Self::Alive,
             kind::HEALTH => Self::Health(jute::decode(bytes)?),
             kind::DIFF => Self::Diff(zxid),

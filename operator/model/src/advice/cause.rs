@@ -32,7 +32,7 @@ pub enum Cause {
     /// A sidecar or an init container fails.
     SidecarFails,
     /// A container has restarted since its pod got a new template.
-    TrialFailed,
+    CanaryFailed,
     /// The server was killed at its memory limit.
     OutOfMemory,
     /// The server keeps ending for another reason.

@@ -44,7 +44,7 @@ remedies! {
     CorrectPod: "correct spec.pod, spec.image or what they refer to",
     CorrectConfig: "correct spec.config",
     CorrectSidecar: "see its log, and correct pod.overrides or the webhook that adds it",
-    SkipTrial: "set spec.updatePolicy.minReadySeconds to 0",
+    SkipCanary: "set spec.updatePolicy.minReadySeconds to 0",
     SetFsGroup: "set spec.pod.securityContext.fsGroup to a new group, so that the kubelet makes the files writable",
     RaiseMemory: "raise resources.limits.memory",
     DeleteZnodes: "delete znodes",

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::membership::SERVER_ID_MAX;
 
-/// The consent to recover from one copy of the data.
+/// The approval to recover from one copy of the data.
 #[derive(JsonSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoverFrom {
     /// The member that has the copy. Leave it out for the backup.
@@ -89,8 +89,8 @@ pub enum Phase {
 }
 
 impl CopyStatus {
-    /// The consent that chooses this copy; `None` if it cannot be chosen.
-    pub fn consent(&self) -> Option<RecoverFrom> {
+    /// The approval that chooses this copy; `None` if it cannot be chosen.
+    pub fn approval(&self) -> Option<RecoverFrom> {
         let (member, zxid) = (self.member, self.zxid.clone()?);
         (self.state == INTACT).then_some(RecoverFrom { member, zxid })
     }

@@ -35,8 +35,8 @@ use self::recovery::{Disk, Recovery};
 use self::standby::{Follow, Position};
 
 pub use self::members::MemberMap;
-pub use self::pod::{PodFacts, Resize, Services, Trial, Withdrawal};
-pub use self::trouble::{Condemned, Disruption, Outgoing, Trouble, TroubleKind};
+pub use self::pod::{Canary, PodFacts, Resize, Services, Withdrawal};
+pub use self::trouble::{Disruption, Outgoing, Trouble, TroubleKind, Unrecoverable};
 pub use self::{standby as follow, take_over as seats};
 
 /// The observations of one pass over an ensemble.
@@ -50,7 +50,7 @@ pub struct Observed {
     pub remembered: Option<Membership>,
     /// UID of the earlier ensemble whose volumes this one has taken over; `None` if they are its own.
     pub claims_of: Option<String>,
-    /// Every member that has a home (a folder, a volume), running or not.
+    /// Every member that has a volume (with `local`, a folder), running or not.
     pub members: MemberMap,
     /// The ensemble's slot in the update to the operator's new release.
     pub turn: UpdateSlot,
@@ -123,7 +123,7 @@ pub struct Member {
     /// a later member has an empty disk.
     pub founder: bool,
     /// True if it has never had a volume. So the member has never run.
-    pub unborn: bool,
+    pub unprovisioned: bool,
     /// True if it was scaled down and its data kept. It is not started again, and its id stays reserved.
     pub retired: bool,
     /// The address of the member.
@@ -165,7 +165,7 @@ pub struct Member {
     /// A deleted pod or claim of it that another tool's finalizer keeps.
     pub held: Option<Advice>,
     /// Why it can never come back with its data. Another member must replace it.
-    pub condemned: Option<Condemned>,
+    pub unrecoverable: Option<Unrecoverable>,
     /// True if its volume was restored from a backup. The latest acknowledged writes may be missing, so an observer must
     /// not start before there is a leader to learn them from. For voters see [`Observed::is_copy_of_voter`].
     pub restored: bool,
@@ -367,7 +367,7 @@ impl Observed {
         self.members.get(&id).is_some_and(Member::keeps_data)
     }
 
-    /// True if a server has no home any more, or was written off.
+    /// True if a server has no volume any more, or was written off.
     pub(crate) fn is_given_up(&self, id: ServerId) -> bool {
         self.members.get(&id).is_none_or(|it| it.retired)
     }
@@ -447,12 +447,12 @@ impl Observed {
 }
 
 impl Member {
-    /// A member whose home has just been created.
+    /// A member whose volume has just been created.
     pub fn new(role: Role, founder: bool, address: Address) -> Self {
         Self {
             role,
             founder,
-            unborn: false,
+            unprovisioned: false,
             retired: false,
             address,
             instance: Instance::New,
@@ -471,7 +471,7 @@ impl Member {
             trouble: None,
             advice: None,
             held: None,
-            condemned: None,
+            unrecoverable: None,
             restored: false,
             disruption: None,
             undersized: false,
@@ -484,7 +484,7 @@ impl Member {
 
     /// True if it would come back with its data after it has stopped.
     pub fn keeps_data(&self) -> bool {
-        !self.retired && self.condemned.is_none()
+        !self.retired && self.unrecoverable.is_none()
     }
 
     /// True if it has yet to make way for a new member.
@@ -514,8 +514,8 @@ impl Member {
 
     /// True if its volume is gone, so that starting it would be pointless.
     pub fn lost_its_volume(&self) -> bool {
-        let lost = [Condemned::VolumeDeleted, Condemned::VolumeLost];
-        self.condemned
+        let lost = [Unrecoverable::VolumeDeleted, Unrecoverable::VolumeLost];
+        self.unrecoverable
             .as_ref()
             .is_some_and(|why| lost.contains(why))
     }

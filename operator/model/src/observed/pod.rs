@@ -40,12 +40,12 @@ pub struct PodFacts {
     /// The names of all its containers.
     pub containers: Vec<String>,
     /// What it shows about its template.
-    pub trial: Trial,
+    pub canary: Canary,
 }
 
 /// What a pod shows about its template.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Trial {
+pub enum Canary {
     /// It has been ready for `minReadySeconds`.
     #[default]
     Passed,

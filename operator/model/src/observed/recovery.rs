@@ -14,11 +14,11 @@ pub struct Recovery {
     pub now: Timestamp,
     /// The last recovery or restore.
     pub record: Option<RecoveryStatus>,
-    /// The consent that approves nothing any more.
+    /// The approval that approves nothing any more.
     pub spent: Option<RecoverFrom>,
     /// The copies as last listed. During a recovery their members are stopped, and cannot be asked.
     pub copies: Vec<CopyStatus>,
-    /// The voters of the recorded membership, with or without a home.
+    /// The voters of the recorded membership, with or without a volume.
     pub voters: Vec<ServerId>,
     /// Its observers.
     pub observers: Vec<ServerId>,

@@ -27,7 +27,7 @@ pub struct Position {
 }
 
 impl Follow {
-    /// The text by which a member's home remembers this state.
+    /// The text by which a member's volume remembers this state.
     pub fn mark(&self) -> &str {
         self.promoted_at().unwrap_or(FOLLOWING)
     }

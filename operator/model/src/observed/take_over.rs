@@ -16,9 +16,9 @@ use crate::membership::{Membership, Role, Server, ServerId};
 /// The state of all seats.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Seats {
-    /// The result of a [`survey`], if the record is missing or outdated.
-    pub survey: Option<Record>,
-    /// The reason why no seat can move, with its cure.
+    /// The result of [`record_of`], if the record is missing or outdated.
+    pub inspection: Option<Record>,
+    /// The reason why no seat can move, with its fix.
     pub obstacle: Option<String>,
     /// `spec.replicas` of the StatefulSet; 0 if it is gone.
     pub replicas: u32,
@@ -75,7 +75,7 @@ pub enum Occupant {
 }
 
 /// Checks that a StatefulSet can be taken over. One of its servers has this `config` in `/zookeeper/config`.
-pub fn survey(set: &StatefulSet, config: &str) -> Result<Record, String> {
+pub fn record_of(set: &StatefulSet, config: &str) -> Result<Record, String> {
     let spec = set.spec.clone();
     let listed = Membership::parse(config)
         .map_err(|why| format!("its list of servers cannot be read: {why}"))?;
@@ -105,9 +105,9 @@ pub fn survey(set: &StatefulSet, config: &str) -> Result<Record, String> {
         .map_err(|why| format!("{why}; {other_way}"))
 }
 
-/// [`survey`] before the first seat moves, when there must be a pod for each server.
-pub fn first_survey(set: &StatefulSet, config: &str) -> Result<Record, String> {
-    let (record, pods) = (survey(set, config)?, replicas(set));
+/// [`record_of`] before the first seat moves, when there must be a pod for each server.
+pub fn first_inspection(set: &StatefulSet, config: &str) -> Result<Record, String> {
+    let (record, pods) = (record_of(set, config)?, replicas(set));
     match record.seats == pods {
         true => Ok(record),
         false => Err(format!(

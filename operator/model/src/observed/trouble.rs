@@ -53,7 +53,7 @@ pub enum Outgoing {
 
 /// Why a member can never come back with its data.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Condemned {
+pub enum Unrecoverable {
     /// Its volume was deleted or is being deleted.
     VolumeDeleted,
     /// The cluster reports that the volume behind the claim is lost.
@@ -84,7 +84,7 @@ impl fmt::Display for Trouble {
     }
 }
 
-impl fmt::Display for Condemned {
+impl fmt::Display for Unrecoverable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::VolumeDeleted => f.write_str("its volume was deleted"),

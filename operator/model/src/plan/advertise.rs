@@ -40,7 +40,7 @@ pub fn written_by(
 }
 
 /// Rewrites the lines once all members are healthy, and have loaded the certificates with their names. Nothing waits for that.
-pub(super) fn concern(cluster: &Cluster, observed: &Observed, committed: &Membership) -> Verdict {
+pub(super) fn rule(cluster: &Cluster, observed: &Observed, committed: &Membership) -> Verdict {
     let own = |id: &ServerId| observed.members.get(id).map(|it| &it.address);
     let differs = |(id, server): (&ServerId, &Server)| {
         own(id).is_some_and(|own| to_list(cluster, observed, *id, own.clone()) != server.address)

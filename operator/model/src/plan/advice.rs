@@ -5,27 +5,27 @@ use super::take_over::SeatWait;
 use super::words::{
     all_lost, backup_found, backup_needs, quorum_lost, source_unknown, two_backups,
 };
-use super::{Hindrance, Reason};
+use super::{Blocker, Reason};
 use crate::advice::{Advice, Cause, Remedy};
 use crate::membership::ServerId;
 use crate::observed::certificates::Awaited;
-use crate::observed::{Condemned, Instance, Member, Observed};
+use crate::observed::{Instance, Member, Observed, Unrecoverable};
 
 /// The advice for a wait. `None` if it ends by itself, or once the members are well.
 pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
     let offer = |cause, remedy| Advice::new(cause, reason.to_string()).offer(&[remedy]);
     Some(match reason {
         Reason::Unsafe {
-            why: Unsafe::TrialFailed(id, container),
+            why: Unsafe::CanaryFailed(id, container),
             ..
-        } => trial_failed(*id, container),
+        } => canary_failed(*id, container),
         Reason::NoFreeId => offer(Cause::NoFreeId, Remedy::DeleteRetained),
-        Reason::Condemned { id, hindrance, .. } => {
-            let remedy = match hindrance {
-                Hindrance::Off => Remedy::ReplaceMember,
-                Hindrance::OnlyCopy if observed.healthy(*id) => Remedy::AddVoters,
-                Hindrance::OnlyCopy => Remedy::Recreate,
-                Hindrance::OneAtATime | Hindrance::GrowsFirst | Hindrance::Unsafe(_) => {
+        Reason::Unrecoverable { id, blocker, .. } => {
+            let remedy = match blocker {
+                Blocker::Off => Remedy::ReplaceMember,
+                Blocker::OnlyCopy if observed.healthy(*id) => Remedy::AddVoters,
+                Blocker::OnlyCopy => Remedy::Recreate,
+                Blocker::OneAtATime | Blocker::GrowsFirst | Blocker::Unsafe(_) => {
                     return None;
                 }
             };
@@ -70,12 +70,12 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
     })
 }
 
-fn trial_failed(id: ServerId, container: &str) -> Advice {
+fn canary_failed(id: ServerId, container: &str) -> Advice {
     let finding = format!("the container {container} of member {id} has restarted lately");
-    Advice::new(Cause::TrialFailed, finding)
+    Advice::new(Cause::CanaryFailed, finding)
         .of(id)
         .offer(&[Remedy::CorrectSpec])
-        .offer_after("if the cause lay elsewhere, ", &[Remedy::SkipTrial])
+        .offer_after("if the cause lay elsewhere, ", &[Remedy::SkipCanary])
 }
 
 /// What is wrong with each member. A retired one matters only if an object of it cannot go.
@@ -103,7 +103,7 @@ fn of_member(observed: &Observed, id: ServerId, member: &Member) -> Option<Advic
 /// Fits a member's advice to the state of the others, of which its own objects know nothing.
 fn for_quorum(observed: &Observed, id: ServerId, member: &Member, advice: Advice) -> Advice {
     let is_out_of_reach = advice.cause == Cause::VolumeOnOtherNode
-        || matches!(member.condemned, Some(Condemned::NodeLost(_)));
+        || matches!(member.unrecoverable, Some(Unrecoverable::NodeLost(_)));
     let is_needed = observed.votes(id) && observed.leader().is_none();
     match (advice.cause, is_replaceable(observed, id)) {
         (Cause::ForeignData, true) => advice.offer_after("or ", &[Remedy::ReplaceMember]),

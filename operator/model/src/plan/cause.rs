@@ -1,14 +1,14 @@
 //! Why a step disturbs a member: the difference from the manifest that the step removes.
 //!
-//! It follows from the facts, not from the concern that has found the step. Three concerns restart
+//! It follows from the facts, not from the rule that has found the step. Three rules restart
 //! a member for a new image, and the user needs to hear of the image.
 
 use std::fmt;
 
-use super::trial::is_outdated;
+use super::canary::is_outdated;
 use super::{Mode, Plan, Step, leader, suspension};
 use crate::membership::{Role, ServerId};
-use crate::observed::{Condemned, Member, Observed, Outgoing};
+use crate::observed::{Member, Observed, Outgoing, Unrecoverable};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
@@ -35,8 +35,8 @@ pub enum Cause {
     Replacement(ServerId, Outgoing),
     /// The member's data is lost, damaged or out of reach.
     DataLost,
-    /// The server has no home: that is gone, or somebody else has added the server.
-    NoHome,
+    /// The server has no volume: that is gone, or somebody else has added the server.
+    NoVolume,
     /// The member's volume is a copy from a backup.
     RestoredCopy,
     /// The member waits for a volume that the manifest no longer asks for.
@@ -81,11 +81,11 @@ impl Cause {
             }
             Step::Replace {
                 id,
-                why: Condemned::Requested,
+                why: Unrecoverable::Requested,
             } => Some(Self::Replacement(*id, Outgoing::Requested)),
             Step::Replace {
                 id,
-                why: Condemned::Moving,
+                why: Unrecoverable::Moving,
             } => Some(Self::Replacement(*id, Outgoing::Storage)),
             Step::Replace { .. } => Some(Self::DataLost),
             Step::Retire { ids, .. } => ids.first().map(leaves),
@@ -122,7 +122,7 @@ impl Cause {
             Self::Replacement(_, Outgoing::Requested) => "ReplacementRequested",
             Self::Replacement(_, Outgoing::Storage) => "StorageChanged",
             Self::DataLost => "DataLost",
-            Self::NoHome => "NoVolume",
+            Self::NoVolume => "NoVolume",
             Self::RestoredCopy => "RestoredCopy",
             Self::WrongVolume => "WrongVolume",
             Self::Suspension => "Suspension",
@@ -158,7 +158,7 @@ impl fmt::Display for Cause {
                 f.write_str("a change of spec.storage replaces the members")
             }
             Self::DataLost => f.write_str("its data is lost, damaged or out of reach"),
-            Self::NoHome => f.write_str("it has no volume of this ensemble"),
+            Self::NoVolume => f.write_str("it has no volume of this ensemble"),
             Self::RestoredCopy => f.write_str("its volume is a copy, which may lack writes"),
             Self::WrongVolume => f.write_str("spec.storage asks for another volume by now"),
             Self::Suspension => f.write_str("spec.suspended is set"),
@@ -230,14 +230,14 @@ fn of_template(desired: &Desired, observed: &Observed, member: &Member) -> Cause
 
 fn of_departure(cluster: &Cluster, observed: &Observed, id: ServerId) -> Cause {
     let Some(member) = observed.members.get(&id) else {
-        return Cause::NoHome;
+        return Cause::NoVolume;
     };
     match (Mode::of(cluster, observed), member.outgoing) {
         (Mode::Recovering, _) => Cause::Recovery,
         _ if observed.recovery.is_former(id) => Cause::Recovery,
         _ if member.waits_for_wrong_volume => Cause::WrongVolume,
         (Mode::Normal, Some(why)) => Cause::Replacement(id, why),
-        _ if member.replaced || member.condemned.is_some() => Cause::DataLost,
+        _ if member.replaced || member.unrecoverable.is_some() => Cause::DataLost,
         _ if member.restored => Cause::RestoredCopy,
         (Mode::TakingOver(_), _) => Cause::TakeOver,
         (Mode::Normal | Mode::Standby, _) => Cause::Surplus(member.role),

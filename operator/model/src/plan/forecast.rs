@@ -7,7 +7,7 @@ use crate::crd::spec::Retention;
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::backup::{Bucket, Shipper, Task};
 use crate::observed::certificates::Certificates;
-use crate::observed::{Answer, Instance, Member, Observed, Resize, State, Trial, epoch};
+use crate::observed::{Answer, Canary, Instance, Member, Observed, Resize, State, epoch};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 
@@ -118,7 +118,7 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
         },
         Step::Replace { id, .. } => change(world, &[*id], |member| {
             (member.retired, member.replaced) = (true, true);
-            (member.condemned, member.trouble) = (None, None);
+            (member.unrecoverable, member.trouble) = (None, None);
         }),
         Step::GrowVolume { id } => change(world, &[*id], |it| it.undersized = false),
         Step::Certify(_) => world.certificates = Certificates::default(),
@@ -154,7 +154,7 @@ fn settle(cluster: &Cluster, world: &mut Observed) {
     settle_tasks(world);
     world.members.retain(|_, it| !it.is_being_deleted);
     for member in world.members.values_mut() {
-        member.pod.trial = Trial::Passed;
+        member.pod.canary = Canary::Passed;
     }
     world.certificates.waits_for = None;
     world.certificates.lacking.clear();
@@ -170,7 +170,7 @@ fn settle(cluster: &Cluster, world: &mut Observed) {
     };
     for member in world.members.values_mut() {
         match member.instance {
-            Instance::Failed if member.condemned.is_some() => {}
+            Instance::Failed if member.unrecoverable.is_some() => {}
             Instance::Stopping | Instance::Failed => member.instance = Instance::Stopped,
             Instance::New | Instance::Stopped | Instance::Running => {}
         }

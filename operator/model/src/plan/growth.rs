@@ -3,7 +3,7 @@
 //! They need no spare voter, so they wait for no absent member, no move and no rollout. They are
 //! often the fix for what those wait for.
 
-use super::trial::is_outdated;
+use super::canary::is_outdated;
 use super::{Step, Verdict, rollout};
 use crate::observed::{Instance, Member, Observed, Resize};
 use crate::wanted::cluster::Cluster;
@@ -11,7 +11,7 @@ use crate::wanted::desired::Desired;
 
 /// Takes such a step at once. After a failure it keeps its usual, later place for a while, so
 /// that it holds up no repair.
-pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let expansion = match super::grow(cluster, desired, observed) {
         Verdict::Do(step) => Some(step),
         Verdict::Pass | Verdict::Wait(_) => None,

@@ -10,24 +10,26 @@ use crate::observed::{Observed, epoch};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-pub(super) fn concern(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let Some(leader) = observed.leader() else {
         return Verdict::Pass;
     };
     let is_safe = safety::may_restart(observed, leader, cluster.observers_at_once);
-    let step = match wish(cluster, observed) {
-        Some(Wish::Anyone) => match successor(cluster, observed) {
+    let step = match target(cluster, observed) {
+        Some(Target::Anyone) => match successor(cluster, observed) {
             Some(to) if obstacle(observed, to).is_none() => Step::MoveLeader { to },
             _ => Step::Restart { id: leader },
         },
-        Some(Wish::Voter(to)) if obstacle(observed, to).is_none() => Step::MoveLeader { to },
-        Some(Wish::Zone(to)) if observed.is_calm && !cluster.paused && is_safe.is_ok() => {
+        Some(Target::Voter(to)) if obstacle(observed, to).is_none() => Step::MoveLeader { to },
+        Some(Target::Zone(to)) if observed.is_calm && !cluster.paused && is_safe.is_ok() => {
             match obstacle(observed, to) {
                 None => Step::MoveLeader { to },
                 Some(_) => return Verdict::Pass,
             }
         }
-        Some(Wish::Voter(_) | Wish::Zone(_) | Wish::EmptyZone) | None => return Verdict::Pass,
+        Some(Target::Voter(_) | Target::Zone(_) | Target::EmptyZone) | None => {
+            return Verdict::Pass;
+        }
     };
     match is_safe {
         Ok(()) => Verdict::Do(step),
@@ -40,11 +42,11 @@ pub(super) fn concern(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
 
 /// The reason why the leader stays though the manifest wants another: one word, and a message.
 pub(crate) fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, String)> {
-    match wish(cluster, observed)? {
-        Wish::Anyone => None,
-        Wish::Voter(to) => Some((MOVE_REFUSED, obstacle(observed, to)?)),
-        Wish::Zone(to) => Some(("OutsideZone", obstacle(observed, to)?)),
-        Wish::EmptyZone => {
+    match target(cluster, observed)? {
+        Target::Anyone => None,
+        Target::Voter(to) => Some((MOVE_REFUSED, obstacle(observed, to)?)),
+        Target::Zone(to) => Some(("OutsideZone", obstacle(observed, to)?)),
+        Target::EmptyZone => {
             let zone = cluster.preferred_leader_zone.as_ref()?;
             let words = format!("no voter is in zone {zone}; check spec.preferredLeaderZone");
             Some(("OutsideZone", words))
@@ -76,11 +78,14 @@ pub(crate) fn is_calm(
 
 /// True if a user has asked the current leader to hand over.
 pub(super) fn is_requested(cluster: &Cluster, observed: &Observed) -> bool {
-    matches!(wish(cluster, observed), Some(Wish::Anyone | Wish::Voter(_)))
+    matches!(
+        target(cluster, observed),
+        Some(Target::Anyone | Target::Voter(_))
+    )
 }
 
 /// The leader that the manifest wants in place of the current one.
-enum Wish {
+enum Target {
     Anyone,
     Voter(ServerId),
     /// This voter of the preferred zone.
@@ -89,21 +94,21 @@ enum Wish {
     EmptyZone,
 }
 
-fn wish(cluster: &Cluster, observed: &Observed) -> Option<Wish> {
+fn target(cluster: &Cluster, observed: &Observed) -> Option<Target> {
     let leader = observed.leader()?;
     match cluster.move_leader_to {
         _ if current_epoch(observed) != cluster.move_leader_of_epoch => {}
-        None => return Some(Wish::Anyone),
-        Some(to) if to != leader => return Some(Wish::Voter(to)),
+        None => return Some(Target::Anyone),
+        Some(to) if to != leader => return Some(Target::Voter(to)),
         Some(_) => {}
     }
     if cluster.preferred_leader_zone.is_none() || is_preferred(cluster, observed, leader) {
         return None;
     }
     match successor(cluster, observed).filter(|id| is_preferred(cluster, observed, *id)) {
-        Some(to) => Some(Wish::Zone(to)),
+        Some(to) => Some(Target::Zone(to)),
         // A voter without a pod may be in that zone.
-        None => observed.is_whole().then_some(Wish::EmptyZone),
+        None => observed.is_whole().then_some(Target::EmptyZone),
     }
 }
 

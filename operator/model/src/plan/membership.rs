@@ -2,7 +2,7 @@
 //!
 //! A future voter joins as an observer, catches up and is promoted. Only the first two that join a single voter are
 //! different, see [`join_single`]. A voter that leaves is first removed from the membership, then stopped, and then its data is dealt
-//! with. An id becomes free only when its home is gone, so a new member never finds the data of an old one.
+//! with. An id becomes free only when its volume is gone, so a new member never finds the data of an old one.
 
 use std::cmp::Reverse;
 
@@ -14,11 +14,11 @@ use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let Some(committed) = &observed.committed else {
         return Verdict::Pass;
     };
-    let concerns = [
+    let rules = [
         rename,
         leave,
         set_copies_aside,
@@ -33,20 +33,20 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     ];
     let target = Target { cluster, desired };
     let mut left_over = None;
-    for concern in concerns {
-        match concern(&target, observed, committed) {
+    for rule in rules {
+        match rule(&target, observed, committed) {
             Verdict::Pass => {}
             Verdict::Do(step) => return Verdict::Do(step),
             Verdict::Wait(reason) if reason.lets_others_pass() => left_over = Some(reason),
             Verdict::Wait(reason) => {
-                let cure = rollout::cure_lag(cluster, desired, observed);
-                return cure.map_or(Verdict::Wait(reason), Verdict::Do);
+                let fix = rollout::restart_lagging(cluster, desired, observed);
+                return fix.map_or(Verdict::Wait(reason), Verdict::Do);
             }
         }
     }
     match left_over {
         Some(reason) => Verdict::Wait(reason),
-        None => super::advertise::concern(cluster, observed, committed),
+        None => super::advertise::rule(cluster, observed, committed),
     }
 }
 
@@ -210,7 +210,7 @@ fn join_single(target: &Target<'_>, observed: &Observed, committed: &Membership)
     let instance = |id: &ServerId| observed.members.get(id).map(|member| member.instance);
     let outdated = |id: &ServerId| {
         let member = observed.members.get(id);
-        member.is_some_and(|member| super::trial::is_outdated(desired, member))
+        member.is_some_and(|member| super::canary::is_outdated(desired, member))
     };
     let may_start = |id: &ServerId| match instance(id) {
         Some(Instance::New | Instance::Stopped) => true,
@@ -333,7 +333,7 @@ fn is_single(committed: &Membership) -> bool {
     committed.voters().count() == 1
 }
 
-/// Adds members that have a home but are not yet in the membership.
+/// Adds members that have a volume but are not yet in the membership.
 fn join(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let newcomers = members(observed, committed, Role::Voter).chain(members(
         observed,
@@ -482,7 +482,7 @@ fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<Server
         let known = committed.role(*id).is_some();
         let full = committed.role(*id) == Some(role);
         let member = observed.members.get(id);
-        let stays = member.is_some_and(|member| member.condemned.is_none());
+        let stays = member.is_some_and(|member| member.unrecoverable.is_none());
         let trouble = member.and_then(|member| member.trouble.as_ref());
         let has_node = trouble.is_none_or(|trouble| trouble.kind != TroubleKind::Node);
         let (in_zone, on_node) = voters_beside(observed, committed, *id);

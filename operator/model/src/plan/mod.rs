@@ -1,12 +1,12 @@
 //! `(Cluster, Desired, Observed)` → the next step, or what it waits for. Pure, and the same for every backend.
 //!
-//! The planner goes through a ranked list of concerns. Each one passes, names a step or names what to wait for. The
-//! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
+//! The planner goes through a ranked list of rules. Each one passes, names a step or names what to wait for. The
+//! search ends at the first that does not pass, so a later rule never overtakes an earlier one.
 //! Only the waits of `Reason::lets_others_pass` do not end it.
 //!
 //! The [`Mode`] picks the list.
 //!
-//! Several voters become one only when that one is ready with the current template. Until then all concerns aim at three.
+//! Several voters become one only when that one is ready with the current template. Until then all rules aim at three.
 //!
 //! While the manifest says to pause, steps are planned but not taken. If the cluster refuses a volume, the step that needs
 //! it comes last.
@@ -14,6 +14,7 @@
 mod advertise;
 pub(crate) mod advice;
 pub(crate) mod backup;
+pub(crate) mod canary;
 mod cause;
 mod departure;
 mod forecast;
@@ -33,7 +34,6 @@ mod steps;
 pub(crate) mod suspension;
 pub mod take_over;
 mod tls;
-pub(crate) mod trial;
 mod words;
 pub mod zones;
 
@@ -43,7 +43,7 @@ use crate::crd::recovery::{RecoverFrom, RecoveryStatus};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::certificates::{Awaited, CertStep};
-use crate::observed::{Condemned, Instance, Member, Observed, UpdateSlot};
+use crate::observed::{Instance, Member, Observed, Unrecoverable, UpdateSlot};
 use crate::plan::safety::Unsafe;
 use crate::stage::TlsStage;
 use crate::wanted::cluster::Cluster;
@@ -53,17 +53,17 @@ use forecast::forecast;
 use recovery::copies;
 
 pub use advertise::written_by;
+pub use canary::is_untried;
 pub use cause::Cause;
 pub use departure::out_of_services;
 pub use forecast::carry_out;
 pub use leader::MOVE_REFUSED;
 pub use mode::Mode;
-pub use repair::Hindrance;
+pub use repair::Blocker;
 pub use rollout::{is_for_release, is_proven, stays_behind};
 pub use standby::site::SiteWait;
 pub use suspension::wants_shipper;
 pub use take_over as migrate;
-pub use trial::is_untried;
 pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
 
 /// The next step, or the reason why there is none.
@@ -85,7 +85,7 @@ pub struct Plan {
 /// One step. Each is small and safe to repeat: after a crash a new plan is made from what is observed then.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Record the first membership and create a home (a folder, a volume) for each of its members.
+    /// Record the first membership and create a volume (with `local`, a folder) for each of its members.
     Bootstrap {
         /// The voters.
         voters: Vec<ServerId>,
@@ -97,7 +97,7 @@ pub enum Step {
         /// The members to start.
         ids: Vec<ServerId>,
     },
-    /// Create the homes of new members, without starting them.
+    /// Create the volumes of new members, without starting them.
     Create {
         /// One future voter, or any number of observers.
         ids: Vec<ServerId>,
@@ -173,7 +173,7 @@ pub enum Step {
         /// The member to replace.
         id: ServerId,
         /// Why it cannot come back.
-        why: Condemned,
+        why: Unrecoverable,
     },
     /// Expand a volume to the size in the manifest.
     GrowVolume {
@@ -191,7 +191,7 @@ pub enum Step {
     Shift(TlsStage),
     /// Record the next phase of a recovery in the status.
     Recover(Box<RecoveryStatus>),
-    /// Start `zke seed` on a member's home.
+    /// Start `zke seed` on a member's volume.
     Seed {
         /// The first voter of the new history.
         id: ServerId,
@@ -239,19 +239,19 @@ pub enum Reason {
     /// Retained data holds every server id.
     NoFreeId,
     /// A member cannot come back with its data, and cannot be replaced either.
-    Condemned {
+    Unrecoverable {
         /// The member.
         id: ServerId,
         /// Why it cannot come back.
-        why: Condemned,
+        why: Unrecoverable,
         /// Why it cannot be replaced.
-        hindrance: Hindrance,
+        blocker: Blocker,
     },
     /// The certificates wait for others.
     Certificates(Awaited),
     /// The data of every member is gone.
     AllLost,
-    /// Too few voters have data. This consent would choose the best copy.
+    /// Too few voters have data. This approval would choose the best copy.
     QuorumLost(Option<RecoverFrom>),
     /// A new ensemble does not know yet if it has a backup, perhaps because of this error.
     BackupUnknown(Option<String>),
@@ -285,11 +285,11 @@ pub enum Reason {
 
 impl Plan {
     /// True if a rollout waits because of a pod that has the new template, though that is ready.
-    pub fn waits_for_trial(&self) -> bool {
+    pub fn waits_for_canary(&self) -> bool {
         matches!(
             self.waiting,
             Some(Reason::Unsafe {
-                why: Unsafe::OnTrial(_) | Unsafe::TrialFailed(..),
+                why: Unsafe::OnCanary(_) | Unsafe::CanaryFailed(..),
                 ..
             })
         )
@@ -306,15 +306,15 @@ impl Plan {
 }
 
 impl Reason {
-    /// True if later concerns go on. It may last for days, and makes none of their steps unsafe.
+    /// True if later rules go on. It may last for days, and makes none of their steps unsafe.
     fn lets_others_pass(&self) -> bool {
         matches!(self, Self::Deleting(_) | Self::Backup(_))
     }
 }
 
-/// The outcome of one concern.
+/// The outcome of one rule.
 enum Verdict {
-    /// Nothing to do: go on with the next concern.
+    /// Nothing to do: go on with the next rule.
     Pass,
     /// Take this step.
     Do(Step),
@@ -322,7 +322,7 @@ enum Verdict {
     Wait(Reason),
 }
 
-type Concern = fn(&Cluster, &Desired, &Observed) -> Verdict;
+type Rule = fn(&Cluster, &Desired, &Observed) -> Verdict;
 
 /// Makes the plan, with a forecast of the steps that follow.
 pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
@@ -366,8 +366,8 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     let mut plan = Plan::default();
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
     let mut left_over = None;
-    for concern in Mode::of(cluster, observed).concerns() {
-        match concern(cluster, desired, observed) {
+    for rule in Mode::of(cluster, observed).rules() {
+        match rule(cluster, desired, observed) {
             Verdict::Pass => {}
             Verdict::Do(Step::Restart { id }) if tls::lacks_certificate(desired, observed, id) => {
                 let (step, why) = (Step::Restart { id }.to_string(), Unsafe::NoCertificate);
@@ -413,7 +413,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     plan
 }
 
-/// Decides the first members once, and repeats the step until each has a home. One may lose its home before there was a
+/// Decides the first members once, and repeats the step until each has a volume. One may lose its volume before there was a
 /// leader, and the others cannot begin without it. An ensemble that has ever had a leader is never bootstrapped again.
 fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let Some(initial) = &observed.initial else {
@@ -430,8 +430,8 @@ fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
             verdict => return verdict,
         }
     }
-    let homeless = |id: &ServerId| !observed.members.contains_key(id);
-    if was_led || !initial.servers.keys().any(homeless) {
+    let lacks_volume = |id: &ServerId| !observed.members.contains_key(id);
+    if was_led || !initial.servers.keys().any(lacks_volume) {
         return Verdict::Pass;
     }
     Verdict::Do(Step::Bootstrap {
@@ -443,18 +443,18 @@ fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 /// Starts over with fewer members. The first ones may never have found room in the cluster, and now the manifest asks for
 /// fewer. A new ensemble only begins its history when all voters have seen each other. So if one of them has never
 /// existed there is no history, and all of them may be deleted. The one that has never existed is the proof, and is
-/// therefore deleted last. Nor is there a history if one has no home yet and none has been started.
+/// therefore deleted last. Nor is there a history if one has no volume yet and none has been started.
 fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> Verdict {
     let members = &observed.members;
     if members.is_empty() {
         return Verdict::Do(first_members(cluster));
     }
-    let unborn = |id: &ServerId| members.get(id).is_some_and(|member| member.unborn);
+    let unprovisioned = |id: &ServerId| members.get(id).is_some_and(|member| member.unprovisioned);
     let is_new = |member: &Member| member.instance == Instance::New;
     let first = members.keys().next().copied();
     let has_room = initial.servers.keys().all(|id| members.contains_key(id));
     let first = first.filter(|_| !has_room && members.values().all(is_new));
-    let Some(proof) = initial.voters().find(unborn).or(first) else {
+    let Some(proof) = initial.voters().find(unprovisioned).or(first) else {
         return Verdict::Pass;
     };
     let stopping = members
@@ -517,7 +517,7 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         Instance::Failed if rollout::keeps_its_pod(desired, observed, member) => false,
         // A new configuration ends the pause after a failure.
         Instance::Failed => {
-            trial::is_outdated(desired, member)
+            canary::is_outdated(desired, member)
                 && !left(**id)
                 && !safety::may_serve_unseen(observed, **id)
         }
@@ -546,7 +546,7 @@ fn lead(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     if copies::is_quorum_lost(cluster, observed) {
         let copies = copies::copies(cluster, observed);
         return Verdict::Wait(Reason::QuorumLost(
-            copies.iter().find_map(|it| it.consent()),
+            copies.iter().find_map(|it| it.approval()),
         ));
     }
     Verdict::Wait(Reason::NoLeader(observed.with_role(Role::Voter).collect()))

@@ -1,7 +1,7 @@
-//! The modes of an ensemble, each with its list of concerns. A pause and a suspension are no modes, since they combine with them.
+//! The modes of an ensemble, each with its list of rules. A pause and a suspension are no modes, since they combine with them.
 
 use super::{
-    Concern, password, recovery, repair, replacement, rollout, standby, suspension, take_over, tls,
+    Rule, password, recovery, repair, replacement, rollout, standby, suspension, take_over, tls,
 };
 use crate::crd::take_over::Phase;
 use crate::observed::Observed;
@@ -31,47 +31,47 @@ impl Mode {
         }
     }
 
-    /// Its concerns, by rank.
-    pub(super) fn concerns(self) -> &'static [Concern] {
+    /// Its rules, by rank.
+    pub(super) fn rules(self) -> &'static [Rule] {
         match self {
             Self::Normal | Self::TakingOver(Phase::Renamed) => NORMAL,
             Self::TakingOver(Phase::Watching) => take_over::WATCHING,
             Self::TakingOver(Phase::Moving) => take_over::MOVING,
             Self::TakingOver(Phase::Finishing) => take_over::FINISHING,
-            Self::Standby => standby::CONCERNS,
-            Self::Recovering => recovery::CONCERNS,
+            Self::Standby => standby::RULES,
+            Self::Recovering => recovery::RULES,
         }
     }
 }
 
 /// The rows that name another mode begin it, or do what it has left to do.
-const NORMAL: &[Concern] = &[
+const NORMAL: &[Rule] = &[
     standby::site::has_voters,    // the manifest was taken for a site's
     recovery::begin,              // the manifest approves a copy
     recovery::clear_away,         // members of an earlier history return
-    suspension::concern,          // all members are to stop
+    suspension::rule,             // all members are to stop
     recovery::restore,            // a new ensemble may have a backup
     standby::convert,             // members have yet to learn of their promotion
     repair::cancel_wrong_volumes, // claims wait for a volume that is no longer asked for
-    super::bootstrap,             // the first members have no homes
+    super::bootstrap,             // the first members have no volumes
     tls::certify,                 // certificates must be made or changed
     tls::shift,                   // all are ready for the next stage of TLS
     super::start,                 // members are down, and only they can restore a quorum
     super::stop_unscheduled,      // pods wait for a node, but must not run
-    rollout::cure,                // members serve nobody, and the new template may help
+    rollout::restart_to_repair,   // members serve nobody, and the new template may help
     super::grow_full,             // disks may be full, and all else may wait for them
-    super::growth::concern,       // volumes or pods can grow without a restart
+    super::growth::rule,          // volumes or pods can grow without a restart
     super::lead,                  // there is no leader
     super::render,                // a `zoo.cfg` would not lead to the current voters
-    repair::concern,              // the data of a member is lost
-    password::concern,            // no member knows the superuser's password
-    replacement::concern,         // members are to leave, vote, join, be created or be replaced
+    repair::rule,                 // the data of a member is lost
+    password::rule,               // no member knows the superuser's password
+    replacement::rule,            // members are to leave, vote, join, be created or be replaced
     take_over::paced_rollout,     // members run with an old template
     repair::discard,              // replaced members have left their data
     super::grow,                  // volumes are too small
     super::rest,                  // members are not ready
     repair::rest,                 // a member needs help
-    super::leader::concern,       // the manifest wants another leader
+    super::leader::rule,          // the manifest wants another leader
     repair::await_deletion,       // finalizers keep the claims of former members
     tls::rest,                    // certificates wait for others
     rollout::update_slot,         // only the operator's new release is missing

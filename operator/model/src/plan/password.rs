@@ -10,8 +10,8 @@ use crate::wanted::desired::Desired;
 /// Restarts one member if none knows the current superuser password, as after the Secret was lost and created again.
 /// The membership can only be changed through a member that knows it, and one is enough. This does not wait for members
 /// that are down: the membership may have to change because they never come back. If no member can be spared the other
-/// concerns go on, since somebody may still restore the old password.
-pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+/// rules go on, since somebody may still restore the old password.
+pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let member = |id: &ServerId| observed.members.get(id);
     let is_old = |id: &ServerId| member(id).is_some_and(|member| member.old_password);
     let may_help = |id: ServerId| observed.healthy(id) || !observed.password_overdue;
@@ -30,7 +30,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     let healthy = healthy.min_by_key(order);
     let spare = |id: &ServerId| {
         safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
-            || safety::may_be_cured(observed, *id)
+            || safety::may_be_repaired(observed, *id)
     };
     // A restart that stops the service must be needed now. The password may be accepted again, the rejected change may
     // be done, or it may wait for members that can be restarted instead.
@@ -53,7 +53,7 @@ fn is_in_every_quorum(observed: &Observed, id: ServerId) -> bool {
 /// True if the next step towards the wanted membership is one that only the superuser may take.
 fn needs_password(cluster: &Cluster, desired: &Desired, observed: &Observed) -> bool {
     matches!(
-        membership::concern(cluster, desired, observed),
+        membership::rule(cluster, desired, observed),
         Verdict::Do(
             Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } | Step::Remove { .. }
         )

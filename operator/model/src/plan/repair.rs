@@ -6,12 +6,12 @@
 use super::{Reason, Step, Verdict, backup, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Condemned, Instance, Member, Observed, Outgoing};
+use crate::observed::{Instance, Member, Observed, Outgoing, Unrecoverable};
 use crate::plan::safety::{Unsafe, confirmed, may_leave, retention, unsettled};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let Some(committed) = &observed.committed else {
         return Verdict::Pass;
     };
@@ -20,10 +20,10 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         verdict => return verdict,
     }
     let needed = |id| backup::needs(cluster, observed, &[id]).filter(|_| observed.votes(id));
-    let replaceable = condemned(observed)
+    let replaceable = unrecoverable(observed)
         .chain(outgoing_and_down(observed).filter(|(id, _)| needed(*id).is_none()))
         .filter(|(id, _)| !waits_for_rollout(desired, observed, *id))
-        .find(|(id, why)| hindrance(cluster, observed, *id, why).is_none());
+        .find(|(id, why)| blocker(cluster, observed, *id, why).is_none());
     match replaceable {
         Some((id, why)) => Verdict::Do(Step::Replace {
             id,
@@ -61,21 +61,21 @@ fn waits_for_rollout(desired: &Desired, observed: &Observed, id: ServerId) -> bo
 
 /// Reports members that must be replaced but cannot be, when there is nothing else to do or to wait for.
 pub(super) fn rest(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let mut condemned = condemned(observed);
-    let hindered = condemned.find_map(|(id, _)| hindered(cluster, observed, id));
+    let mut unrecoverable = unrecoverable(observed);
+    let hindered = unrecoverable.find_map(|(id, _)| hindered(cluster, observed, id));
     hindered.map_or(Verdict::Pass, Verdict::Wait)
 }
 
 /// Why a member that cannot come back is not replaced. `None` if it is replaced, or need not be.
 pub(super) fn hindered(cluster: &Cluster, observed: &Observed, id: ServerId) -> Option<Reason> {
-    let why = observed.members.get(&id)?.condemned.clone()?;
-    let hindrance = hindrance(cluster, observed, id, &why)?;
-    Some(Reason::Condemned { id, why, hindrance })
+    let why = observed.members.get(&id)?.unrecoverable.clone()?;
+    let blocker = blocker(cluster, observed, id, &why)?;
+    Some(Reason::Unrecoverable { id, why, blocker })
 }
 
-/// Why a condemned member is not replaced.
+/// Why an unrecoverable member is not replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Hindrance {
+pub enum Blocker {
     /// The manifest forbids it.
     Off,
     /// It is the only voter.
@@ -88,17 +88,17 @@ pub enum Hindrance {
     Unsafe(Unsafe),
 }
 
-fn condemned(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)> {
+fn unrecoverable(observed: &Observed) -> impl Iterator<Item = (ServerId, &Unrecoverable)> {
     let members = observed
         .members
         .iter()
         .filter(|(_, member)| !member.retired);
-    members.filter_map(|(id, member)| Some((*id, member.condemned.as_ref()?)))
+    members.filter_map(|(id, member)| Some((*id, member.unrecoverable.as_ref()?)))
 }
 
 /// No voter is added while another is down, so such a member leaves before its successor comes.
 /// The same goes for a future voter or an observer that is down, since a move waits for those, too.
-fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)> {
+fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Unrecoverable)> {
     // An observer that cannot write still answers reads, so its successor comes first.
     let is_of_use = |it: &Member| it.role == Role::Observer && it.serves();
     let members = observed
@@ -109,10 +109,10 @@ fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Co
         .filter(|(id, it)| observed.votes(**id) || it.instance != Instance::Stopping);
     members.filter_map(|(id, it)| {
         let (why, is_idle) = match it.outgoing? {
-            Outgoing::Requested => (&Condemned::Requested, it.is_idle()),
+            Outgoing::Requested => (&Unrecoverable::Requested, it.is_idle()),
             // Nobody has singled it out, so a pod that is only being created gets its time.
             Outgoing::Storage => (
-                &Condemned::Moving,
+                &Unrecoverable::Moving,
                 it.is_idle()
                     && (it.answer.is_some() || it.trouble.is_some() || it.pod.restarts > 0),
             ),
@@ -121,45 +121,45 @@ fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Co
     })
 }
 
-fn hindrance(
+fn blocker(
     cluster: &Cluster,
     observed: &Observed,
     id: ServerId,
-    why: &Condemned,
-) -> Option<Hindrance> {
+    why: &Unrecoverable,
+) -> Option<Blocker> {
     let off = match why {
         // The operator only detects a lost node if the manifest asks for such repairs.
-        Condemned::NodeLost(_) | Condemned::Requested | Condemned::Moving => false,
+        Unrecoverable::NodeLost(_) | Unrecoverable::Requested | Unrecoverable::Moving => false,
         _ => !cluster.replace_damaged,
     };
     if off {
-        return Some(Hindrance::Off);
+        return Some(Blocker::Off);
     }
     let Some(committed) = &observed.committed else {
-        return Some(Hindrance::Unsafe(Unsafe::NoLeader));
+        return Some(Blocker::Unsafe(Unsafe::NoLeader));
     };
     // It could not leave before the proposal is committed, and that may need it to be started again.
     if observed.is_reconfiguring() {
-        return Some(Hindrance::Unsafe(Unsafe::Reconfiguring));
+        return Some(Blocker::Unsafe(Unsafe::Reconfiguring));
     }
     if committed.role(id) != Some(Role::Voter) {
         // The report may come from a deposed leader, and this member may have become a voter since.
-        return confirmed(observed).err().map(Hindrance::Unsafe);
+        return confirmed(observed).err().map(Blocker::Unsafe);
     }
     if committed.voters().count() == 1 {
-        return Some(Hindrance::OnlyCopy);
+        return Some(Blocker::OnlyCopy);
     }
     // One voter at a time: the last one that was written off must leave first. But if that one still serves, it may be needed
     // until a voter that is down has left.
     let given_up = |id: &ServerId| observed.is_given_up(*id);
     let goes_first = |other: ServerId| !observed.healthy(other) || observed.healthy(id);
     if committed.voters().filter(given_up).any(goes_first) {
-        return Some(Hindrance::OneAtATime);
+        return Some(Blocker::OneAtATime);
     }
     if observed.healthy(id) && committed.voters().count() < cluster.voters.replicas {
-        return Some(Hindrance::GrowsFirst);
+        return Some(Blocker::GrowsFirst);
     }
-    may_leave(observed, &[id]).err().map(Hindrance::Unsafe)
+    may_leave(observed, &[id]).err().map(Blocker::Unsafe)
 }
 
 /// Stops replaced members that still run, once they have left the membership. On a lost node this may take effect much

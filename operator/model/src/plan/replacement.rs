@@ -9,14 +9,14 @@
 //!
 //! A single voter goes by way of three, since either of two would end the ensemble. The observers follow the voters.
 
-use super::{Reason, Step, Verdict, membership, rollout, trial};
+use super::{Reason, Step, Verdict, canary, membership, rollout};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Observed};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
 /// Changes the membership, with a successor for one outgoing member.
-pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let mut roles = [Role::Voter, Role::Observer].into_iter();
     let first = roles.find_map(|role| Some((role, outgoing(observed, role).next()?)));
     let due = first.filter(|(role, _)| {
@@ -26,7 +26,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
             .is_some_and(|it| needs_successor(cluster, observed, it, *role))
     });
     let Some((role, id)) = due else {
-        return membership::concern(cluster, desired, observed);
+        return membership::rule(cluster, desired, observed);
     };
     let mut larger = cluster.clone();
     match (role, cluster.voters.replicas) {
@@ -34,7 +34,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         (Role::Voter, _) => larger.voters.replicas += 1,
         (Role::Observer, _) => larger.observers.replicas += 1,
     }
-    let verdict = membership::concern(&larger, desired, observed);
+    let verdict = membership::rule(&larger, desired, observed);
     let Verdict::Do(step @ Step::Create { .. }) = &verdict else {
         return verdict;
     };
@@ -44,7 +44,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         return Verdict::Wait(Reason::Stopping(vec![*id]));
     }
     // The same edit may have changed the template, which each successor spreads.
-    match trial::check(desired, observed, id) {
+    match canary::check(desired, observed, id) {
         Ok(()) if rollout::is_stopped(desired, observed) => super::rest(cluster, desired, observed),
         Ok(()) => verdict,
         Err(why) => Verdict::Wait(Reason::Unsafe {

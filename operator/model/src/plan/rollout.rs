@@ -5,11 +5,11 @@
 //! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may kill its server, too.
 //! If no limit is lowered, [`super::growth`] comes first.
 
-use super::trial::{self, is_outdated};
+use super::canary::{self, is_outdated};
 use super::{Mode, Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{
-    Instance, LAG_MAX, Member, Observed, Resize, Trial, TroubleKind, UpdateSlot,
+    Canary, Instance, LAG_MAX, Member, Observed, Resize, TroubleKind, UpdateSlot,
 };
 use crate::plan::safety::{self, Unsafe};
 use crate::wanted::cluster::Cluster;
@@ -17,7 +17,11 @@ use crate::wanted::desired::Desired;
 
 /// Restarts a member that serves nobody before anything else is done, if it needs the new template or a `zoo.cfg` that
 /// leads it to the others. Other members may be waiting for it.
-pub(super) fn cure(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn restart_to_repair(
+    cluster: &Cluster,
+    desired: &Desired,
+    observed: &Observed,
+) -> Verdict {
     if would_prolong_outage(desired, observed) {
         return Verdict::Pass;
     }
@@ -35,7 +39,7 @@ pub(super) fn cure(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
         .filter(stays)
         .chain(stale)
         .filter(idle);
-    let id = curable.find(|id| safety::may_be_cured(observed, *id));
+    let id = curable.find(|id| safety::may_be_repaired(observed, *id));
     id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))
 }
 
@@ -56,7 +60,7 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
     observed.leader().is_none() && !voters().any(works) && voters().any(fails)
 }
 
-/// True if no quorum is healthy or the rollout has stopped or waits for a trial, and a member's pod has served since the current template
+/// True if no quorum is healthy or the rollout has stopped or waits for a canary period, and a member's pod has served since the current template
 /// was asked for. That template was not meant to fix this member, and may be wrong. The pod is known to work, unless
 /// its server is silent and either keeps crashing or needs another `zoo.cfg`.
 pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Member) -> bool {
@@ -64,14 +68,18 @@ pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Mem
     let works = |before: i32| member.answer.is_some() || (is_stable(before) && !member.stale_file);
     (safety::confirmed(observed).is_err()
         || is_stopped(desired, observed)
-        || trial::is_under_way(desired, observed, member))
+        || canary::is_under_way(desired, observed, member))
         && member.served_outdated_at.is_some_and(works)
 }
 
 /// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the
 /// membership comes before the rollout, and would wait for such a member for ever. So would the restart of a
 /// healthy member that is not ready. A future voter that is never ready counts, too, because its promotion waits.
-pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Option<Step> {
+pub(super) fn restart_lagging(
+    cluster: &Cluster,
+    desired: &Desired,
+    observed: &Observed,
+) -> Option<Step> {
     safety::confirmed(observed).ok()?;
     let committed = observed.committed.as_ref()?;
     let lags = |id: ServerId| observed.lag(id).is_some_and(|lag| lag > LAG_MAX);
@@ -87,7 +95,7 @@ pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed
         .map(|id| Step::Restart { id })
 }
 
-pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     if let wait @ Verdict::Wait(_) = resizing(cluster, desired, observed) {
         return wait;
     }
@@ -105,7 +113,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         Err(why) => {
             let step = step.to_string();
             let wait = Verdict::Wait(Reason::Unsafe { step, why });
-            cure_lag(cluster, desired, observed).map_or(wait, Verdict::Do)
+            restart_lagging(cluster, desired, observed).map_or(wait, Verdict::Do)
         }
     }
 }
@@ -151,7 +159,7 @@ pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
     })
 }
 
-/// True if a member must not get the current template from a new pod or file, because another one has it and is not ready, or is on trial. A
+/// True if a member must not get the current template from a new pod or file, because another one has it and is not ready, or is a canary. A
 /// new member has nothing to lose, so it stays behind only once the other's trouble is known.
 pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let has_it = |it: &Member| {
@@ -161,8 +169,8 @@ pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     let Some(own) = observed.members.get(&id).filter(|it| !has_it(it)) else {
         return false;
     };
-    match trial::check(desired, observed, id) {
-        Err(Unsafe::OnTrial(_)) if own.instance == Instance::New => {}
+    match canary::check(desired, observed, id) {
+        Err(Unsafe::OnCanary(_)) if own.instance == Instance::New => {}
         Err(_) => return true,
         Ok(()) => {}
     }
@@ -180,12 +188,12 @@ fn may_update(
     observed: &Observed,
     id: ServerId,
 ) -> Result<(), Unsafe> {
-    let at_once = match trial::is_untried(desired, observed, id) {
+    let at_once = match canary::is_untried(desired, observed, id) {
         true => 1,
         false => cluster.observers_at_once,
     };
     safety::may_restart(observed, id, at_once)?;
-    trial::check(desired, observed, id)?;
+    canary::check(desired, observed, id)?;
     let fails = |it: &Member| serves_unready(it) && !is_outdated(desired, it);
     let failing: Vec<ServerId> = running(observed)
         .filter(|other| observed.members.get(other).is_some_and(fails))
@@ -244,7 +252,7 @@ pub(super) fn proves_template(desired: &Desired, observed: &Observed, id: Server
     role == Some(Role::Voter)
         && observed.ready(id)
         && !observed.is_outgoing(id)
-        && trial::check(desired, observed, id).is_ok()
+        && canary::check(desired, observed, id).is_ok()
         && observed.keeps_data(id)
         && observed.members.get(&id).is_some_and(fits)
 }
@@ -317,7 +325,7 @@ fn outdated(desired: &Desired, observed: &Observed) -> impl Iterator<Item = Serv
     running(observed).filter(move |id| observed.members.get(id).is_some_and(outdated))
 }
 
-/// Members that run and would come back after a restart. Condemned members would not.
+/// Members that run and would come back after a restart. Unrecoverable members would not.
 pub(super) fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
     let runs = |member: &Member| member.keeps_data() && member.instance == Instance::Running;
     let members = observed.members.iter();
@@ -326,7 +334,7 @@ pub(super) fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
         .map(|(id, _)| *id)
 }
 
-/// The order of restarts: first members that do not serve or have crashed (the new configuration may be the cure), then observers, then
+/// The order of restarts: first members that do not serve or have crashed (the new configuration may be the fix), then observers, then
 /// followers, and the leader last.
 pub(super) fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, ServerId) {
     let committed = observed
@@ -337,7 +345,7 @@ pub(super) fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, Serv
     let has_crashed = observed
         .members
         .get(&id)
-        .is_some_and(|it| matches!(it.pod.trial, Trial::Failed(_)));
+        .is_some_and(|it| matches!(it.pod.canary, Canary::Failed(_)));
     let leads = observed.leader() == Some(id);
     (
         observed.ready(id) && (leads || !has_crashed),

@@ -20,9 +20,9 @@ pub enum Unsafe {
     /// The member could not start again, because it has no valid certificate.
     NoCertificate,
     /// This member has a new template, and has not been ready for long enough.
-    OnTrial(ServerId),
+    OnCanary(ServerId),
     /// This member has a new template, and this container of it has been restarted.
-    TrialFailed(ServerId, String),
+    CanaryFailed(ServerId, String),
     /// Without this member too few voters would be healthy.
     NoSpare {
         /// Number of voters that are healthy now.
@@ -51,7 +51,7 @@ pub fn may_restart(
             .is_some_and(|it| it.serves() && !it.ends_soon())
     };
     // Services send no clients to a member that the kubelet finds not ready. To restart such a member it is enough that
-    // the others are healthy. And members that cannot keep up must not wait for each other: the restart may be the cure.
+    // the others are healthy. And members that cannot keep up must not wait for each other: the restart may be the fix.
     let here = |other: ServerId| match observed.ready(id) {
         true => observed.ready(other),
         false if observed.healthy(id) => observed.healthy(other),
@@ -104,7 +104,7 @@ pub fn may_restart(
 
 /// True if a member that serves nobody may be restarted even though others do not serve either. It has nothing to lose,
 /// unless a quorum is about to form with it.
-pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
+pub fn may_be_repaired(observed: &Observed, id: ServerId) -> bool {
     // If the nodes have lost the control plane but not each other, their members still serve. A leader without a quorum
     // may not know which of them vote. But there is no better time to restart the only voter, and a wrong sidecar may be
     // what cuts it off.
@@ -151,14 +151,14 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
 }
 
 /// True if a membership is proposed whose quorum may rely on this voter, heard or not. The leader soon commits it or steps
-/// down, unless a disk is blocked. Then the cure may be to restart the member with that disk, or one that is down.
+/// down, unless a disk is blocked. Then the fix may be to restart the member with that disk, or one that is down.
 fn proposal_may_need(observed: &Observed, id: ServerId) -> bool {
     let is_stuck = observed.members.iter().any(|(other, it)| {
         it.is_blocked() && it.role == Role::Voter && observed.is_with_leader(*other)
     });
     let is_down = |it: &Member| !it.serves() && it.pod.ready != Some(true);
-    let needs_cure = |it: &Member| it.is_blocked() || (is_stuck && is_down(it));
-    observed.is_reconfiguring() && !observed.members.get(&id).is_some_and(needs_cure)
+    let needs_restart = |it: &Member| it.is_blocked() || (is_stuck && is_down(it));
+    observed.is_reconfiguring() && !observed.members.get(&id).is_some_and(needs_restart)
 }
 
 /// True if a member is a voter or a future one. It may have been promoted since the membership was last heard, or since the
@@ -224,7 +224,8 @@ pub fn may_grow(observed: &Observed) -> Result<(), Unsafe> {
 /// True if a replacement has left only two voters, or is about to. Neither can be spared until the third one votes, or
 /// until the second has left if the manifest asks for one.
 pub fn lacks_third_voter(cluster: &Cluster, observed: &Observed) -> bool {
-    let leaves = |it: &Member| it.retired || (it.condemned.is_some() && cluster.replace_damaged);
+    let leaves =
+        |it: &Member| it.retired || (it.unrecoverable.is_some() && cluster.replace_damaged);
     let stays = |id: &ServerId| !observed.members.get(id).is_some_and(leaves);
     let voters = || observed.known().into_iter().flat_map(Membership::voters);
     cluster.voters.replicas != 2 && voters().count() > 1 && voters().filter(stays).count() <= 2
@@ -284,11 +285,11 @@ impl fmt::Display for Unsafe {
         match self {
             Self::NoLeader => f.write_str("no leader is known"),
             Self::NotServing(ids) => write!(f, "{} not serving", crate::plan::are(ids)),
-            Self::OnTrial(id) => write!(
+            Self::OnCanary(id) => write!(
                 f,
                 "member {id} must first stay ready for spec.updatePolicy.minReadySeconds"
             ),
-            Self::TrialFailed(id, container) => write!(
+            Self::CanaryFailed(id, container) => write!(
                 f,
                 "the container {container} of member {id} has restarted since its update; see its log, and correct spec.pod.overrides, \
                  spec.resources or spec.image. If the cause lies elsewhere, wait, or set spec.updatePolicy.minReadySeconds to 0"

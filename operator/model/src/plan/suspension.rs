@@ -22,7 +22,7 @@ pub(crate) fn suspends(cluster: &Cluster, observed: &Observed) -> bool {
     cluster.suspended && !observed.is_reconfiguring() && !observed.members.iter().any(is_doomed)
 }
 
-pub(super) fn concern(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     if !suspends(cluster, observed) {
         return Verdict::Pass;
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::safety::Unsafe;
-use super::{Hindrance, Plan, Reason};
+use super::{Blocker, Plan, Reason};
 use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::recovery::RecoverFrom;
 use crate::membership::ServerId;
@@ -85,14 +85,14 @@ impl Reason {
                 ..
             } => "SlackTooSmall",
             Self::Unsafe {
-                why: Unsafe::OnTrial(_),
+                why: Unsafe::OnCanary(_),
                 ..
             } => "Restarting",
             Self::Unsafe { .. } => "MemberNotReady",
             Self::Deleting(_) => "VolumeHeld",
             Self::Backup(_) => "WaitsForBackup",
             Self::NoFreeId => "NoFreeServerId",
-            Self::Condemned { .. } => "MemberLost",
+            Self::Unrecoverable { .. } => "MemberLost",
             Self::Certificates(_) => "WaitsForCertificates",
             Self::AllLost => "AllDataLost",
             Self::QuorumLost(_) => QUORUM_LOST,
@@ -140,8 +140,8 @@ impl fmt::Display for Reason {
             Self::Deleting(ids) => write!(f, "waiting for the claims of {} to go", members(ids)),
             Self::Backup(ids) => backup_needs(ids).fmt(f),
             Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
-            Self::Condemned { id, why, hindrance } => {
-                write!(f, "member {id} needs help: {why}, and {hindrance}")
+            Self::Unrecoverable { id, why, blocker } => {
+                write!(f, "member {id} needs help: {why}, and {blocker}")
             }
             Self::Certificates(Awaited::Members(ids)) => write!(
                 f,
@@ -182,7 +182,7 @@ impl fmt::Display for Reason {
     }
 }
 
-impl fmt::Display for Hindrance {
+impl fmt::Display for Blocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Off => f.write_str("spec.repair.replaceDamaged is false"),

@@ -290,7 +290,7 @@ fn scale_allowed(plan: &Plan, observed: &Observed) -> Finding {
         Err(why @ (Unsafe::NotServing(_) | Unsafe::NoCertificate)) => {
             no("MemberNotSynced", why.to_string())
         }
-        Err(why @ (Unsafe::Reconfiguring | Unsafe::OnTrial(_) | Unsafe::TrialFailed(..))) => {
+        Err(why @ (Unsafe::Reconfiguring | Unsafe::OnCanary(_) | Unsafe::CanaryFailed(..))) => {
             no("OperationInFlight", why.to_string())
         }
         Err(why @ Unsafe::NoSpare { .. }) => no("SlackTooSmall", why.to_string()),

@@ -110,7 +110,7 @@ fn at_home(cluster: &Cluster, observed: &Observed, site: &SiteSpec, now: Now) ->
         ..measured(before, &Vec::from_iter(visits.iter().map(reading)), now)
     };
     let wanted = observed.admission(&site.name).map(|it| &it.edition);
-    let current = visits.iter().filter(|it| reading(it).age <= PATIENCE);
+    let current = visits.iter().filter(|it| reading(it).age <= TIME_LIMIT);
     // One member with an old Secret is enough to hold up a change of the CA.
     let oldest = current
         .map(|it| &it.hello.edition)
@@ -198,7 +198,7 @@ fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> Site
     let current = || {
         readings
             .iter()
-            .filter(|it| it.age <= PATIENCE)
+            .filter(|it| it.age <= TIME_LIMIT)
             .map(|it| it.progress)
     };
     // A member that is still loading its first snapshot holds back nobody's reads.
@@ -207,13 +207,13 @@ fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> Site
         .map(|it| Duration::from_millis(it.behind_ms))
         .max();
     // Servers forget at a restart, and the record is only written now and then.
-    let is_unknown = readings.is_empty() && last_contact >= ago(PATIENCE + RECORD_AGE).map(Time);
+    let is_unknown = readings.is_empty() && last_contact >= ago(TIME_LIMIT + RECORD_AGE).map(Time);
     let (state, words) = match behind {
         _ if last_contact.is_none() => (SiteState::Waiting, "it has not reached home yet"),
         _ if is_unknown && before.state == SiteState::InSync => return before,
         None if current().next().is_none() => (SiteState::NoContact, SILENT),
         None => (SiteState::NotFollowing, NOT_FOLLOWING),
-        Some(behind) if behind > PATIENCE => (SiteState::Behind, BEHIND),
+        Some(behind) if behind > TIME_LIMIT => (SiteState::Behind, BEHIND),
         Some(_) => (SiteState::InSync, "it serves, and keeps up"),
     };
     SiteStatus {
@@ -235,7 +235,7 @@ fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> Site
 pub(super) const SITE_TROUBLE: &str = "SiteTrouble";
 pub(super) const CATCHING_UP: &str = "SiteNotFollowing";
 /// Members report every second, and need a few to find another voter.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIME_LIMIT: Duration = Duration::from_secs(15);
 const RECORD_AGE: Duration = Duration::from_secs(super::PROGRESS_EVERY_S as u64);
 const SILENT: &str = "its members and home do not hear each other";
 const NO_LEADER: &str = "home has no leader";

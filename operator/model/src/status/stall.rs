@@ -57,7 +57,7 @@ pub(super) fn stalled(
 ) -> Option<&'static str> {
     match plan.waiting {
         Some(Reason::Unsafe {
-            why: Unsafe::TrialFailed(..),
+            why: Unsafe::CanaryFailed(..),
             ..
         }) => return Some("BadTemplate"),
         Some(Reason::NoFreeId) => return Some("NoFreeServerId"),
@@ -166,7 +166,7 @@ fn waits_on_purpose(plan: &Plan) -> bool {
         Some(
             Reason::Seats(SeatWait::Dns(_))
                 | Reason::Unsafe {
-                    why: Unsafe::OnTrial(_),
+                    why: Unsafe::OnCanary(_),
                     ..
                 }
                 | Reason::Paused(_)

@@ -167,7 +167,7 @@ fn without_memory_limit(observed: &Observed) -> Option<String> {
 
 fn idle_observers(cluster: &Cluster, observed: &Observed) -> Option<String> {
     let ids = Some(rebalance::idle_observers(observed)).filter(|it| !it.is_empty())?;
-    let cure = match cluster.rebalance {
+    let fix = match cluster.rebalance {
         None => {
             "clients stay where they are, so set `rebalance: {}` in the spec, or run `zke rebalance`"
         }
@@ -176,7 +176,7 @@ fn idle_observers(cluster: &Cluster, observed: &Observed) -> Option<String> {
         }
     };
     Some(format!(
-        "{} without clients, while the voters have many; {cure}",
+        "{} without clients, while the voters have many; {fix}",
         are(&ids)
     ))
 }

@@ -160,7 +160,7 @@ impl<'a> Source<'a> {
         if let Some(id) = record.source_member() {
             return Some(Self::Member(ServerId(id)));
         }
-        // A consent to the backup's end, or to the clone's own backup, is none to another place.
+        // An approval of the backup's end, or of the clone's own backup, does not cover another place.
         let is_decided = record.from.is_some() || record.prefers_own_backup;
         let restore = restore.filter(|it| !is_decided || it.url.is_none() && it.history.is_none());
         if restore.is_none() && is_decided {

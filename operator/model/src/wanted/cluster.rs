@@ -118,7 +118,7 @@ pub struct Cluster {
     /// Their server ids, which come from the status.
     #[serde(skip)]
     pub site_ids: SiteIds,
-    /// The consent to a recovery.
+    /// The approval of a recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recover_from: Option<RecoverFrom>,
     /// The epoch whose leader is to hand over.

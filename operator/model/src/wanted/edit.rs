@@ -19,7 +19,7 @@ pub struct Edit {
     /// True if pods may take another share of a quota.
     pub resizes: bool,
     /// True if claims or ConfigMaps change, and not only pods.
-    pub reaches_homes: bool,
+    pub reaches_volumes: bool,
 }
 
 impl Edit {
@@ -39,7 +39,7 @@ impl Edit {
         }
         let has = |names: &[&str]| names.iter().any(|it| edit.fields.contains(*it));
         edit.resizes = has(&["resources", "pod.overrides", "pod.priorityClassName"]);
-        edit.reaches_homes = has(&["storage", "labels", "annotations"]);
+        edit.reaches_volumes = has(&["storage", "labels", "annotations"]);
         Some(edit).filter(|it| !it.roles.is_empty())
     }
 }

@@ -1,6 +1,6 @@
 //! Refuses a memory limit that the present data does not fit. Pure.
 //!
-//! The trial of a rollout cannot catch it: the first voter stays ready, but its limit makes the
+//! The canary period of a rollout cannot catch it: the first voter stays ready, but its limit makes the
 //! whole ensemble refuse writes.
 
 use k8s_openapi::api::core::v1::ResourceRequirements;

@@ -110,11 +110,11 @@ async fn check_edit(cx: &EnsembleApi<'_>, edit: &Edit) -> Result<(), ApiError> {
             old,
             is_restart: false,
         });
-        if edit.reaches_homes {
-            check_home(cx, id, role).await?;
+        if edit.reaches_volumes {
+            check_volumes(cx, id, role).await?;
         }
     }
-    if edit.reaches_homes {
+    if edit.reaches_volumes {
         check_classes(cx).await?;
     }
     check_pods(cx, swaps).await
@@ -146,7 +146,7 @@ async fn check_classes(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
     Ok(())
 }
 
-async fn check_home(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(), ApiError> {
+async fn check_volumes(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(), ApiError> {
     for claim in claim::claims(&cx.ensemble, cx.cluster, id, role, false) {
         if !record::is_record(&claim) {
             dry_run(cx, claim).await?;

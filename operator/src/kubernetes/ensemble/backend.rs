@@ -162,7 +162,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Create { ids, role } => {
                 // A quota that refuses one claim would refuse the others, too.
                 for id in ids {
-                    boxed(|| claims::create_home(cx, *id, *role)).await?;
+                    boxed(|| claims::create_volumes(cx, *id, *role)).await?;
                 }
                 Ok(())
             }

@@ -37,7 +37,7 @@ pub(crate) struct Pods {
     fell_back: Option<Refused>,
     /// Members whose last pod found no room with the default requests.
     lack_room: BTreeSet<ServerId>,
-    /// Members whose pods the operator has ended to give them the current template, which may be the cure.
+    /// Members whose pods the operator has ended to give them the current template, which may be the fix.
     updating: BTreeSet<ServerId>,
     /// When lost nodes, pods without a node and running servers were first seen, see [`Seen::first_seen`].
     first_seen: BTreeMap<Now, Now>,
@@ -157,7 +157,7 @@ impl Pods {
             observed
                 .members
                 .get(&id)
-                .is_some_and(|it| it.pod.name.is_none() && it.condemned.is_none())
+                .is_some_and(|it| it.pod.name.is_none() && it.unrecoverable.is_none())
         };
         let mut all = self.refused.iter().map(|(id, it)| (*id, it.words.as_str()));
         all.find(|(id, words)| {

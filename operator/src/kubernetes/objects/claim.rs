@@ -1,4 +1,4 @@
-//! A member's claims, which are its home. They record what must be known about a member as long as its data exists.
+//! A member's claims. They record what must be known about a member as long as its data exists.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::wanted::cluster::Cluster;
 /// The claims of a member: its data first, then its log if that has its own volume.
 ///
 /// Create them, never apply them, because a claim that already exists may be someone else's. The claim of the data is
-/// created first and deleted last; a member without it has no home. With `storage.ephemeral` it has no spec, and stands for a
+/// created first and deleted last; a member without it has no volume. With `storage.ephemeral` it has no spec, and stands for a
 /// ConfigMap.
 pub fn claims(
     ensemble: &ZooKeeperEnsemble,

@@ -44,7 +44,7 @@ pub(crate) const STAYS: &str = "zookeeper.ensemble.dev/stays";
 pub const FOUNDER: &str = "zookeeper.ensemble.dev/founder";
 /// Annotation of claims: the member has never had a volume. Written when the claim is created, if no other founder has run
 /// by then, and removed once the volume exists.
-pub const UNBORN: &str = "zookeeper.ensemble.dev/unborn";
+pub const UNPROVISIONED: &str = "zookeeper.ensemble.dev/unborn";
 /// Annotation of claims: the member may have run. Written before its first pod.
 pub const STARTED: &str = "zookeeper.ensemble.dev/started";
 /// Annotation of claims: identifies the claim, so that a copy can be recognised. Written with [`STARTED`].

@@ -1,4 +1,4 @@
-//! The requests for a member's claims. As long as the claim of its data exists, the member has a home, and whatever is
+//! The requests for a member's claims. As long as the claim of its data exists, the member has a volume, and whatever is
 //! left will be found again.
 
 use std::collections::BTreeSet;
@@ -18,12 +18,12 @@ use crate::kubernetes::objects::merge_patch::difference;
 use crate::kubernetes::objects::{names, record};
 use crate::kubernetes::seen::{adoption, outgoing, storage, whose_claim};
 use crate::membership::{Role, ServerId};
-use crate::observed::{Condemned, Instance, Observed};
+use crate::observed::{Instance, Observed, Unrecoverable};
 use crate::wanted::cluster::Cluster;
 
 /// Creates the claims of a new member. Unfinished claims for the other role are deleted first. They have no data,
 /// and would keep the wrong role and storage settings.
-pub(crate) async fn create_home(
+pub(crate) async fn create_volumes(
     cx: &EnsembleApi<'_>,
     id: ServerId,
     role: Role,
@@ -40,16 +40,16 @@ pub(crate) async fn create(
     role: Role,
     founder: bool,
 ) -> Result<(), BackendError> {
-    // Founders run only when each has a home. If one has run, this home replaces one that was lost.
+    // Founders run only when each has a volume. If one has run, this volume replaces one that was lost.
     let has_run = |claim: &PersistentVolumeClaim| claim.annotations().contains_key(names::STARTED);
-    let unborn = founder && !cx.seen.claims.iter().any(|claim| has_run(claim));
+    let unprovisioned = founder && !cx.seen.claims.iter().any(|claim| has_run(claim));
     for mut claim in claims(&cx.ensemble, cx.cluster, id, role, founder) {
         if let Some(record) = record::behind(&claim) {
             return create_claim(cx, &record).await;
         }
-        if unborn {
+        if unprovisioned {
             let annotations = claim.annotations_mut();
-            annotations.insert(names::UNBORN.into(), "true".into());
+            annotations.insert(names::UNPROVISIONED.into(), "true".into());
         }
         create_claim(cx, &claim).await?;
     }
@@ -128,8 +128,8 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
             changes["annotations"][names::HAS_LOG] = json!(has_log.to_string());
         }
         // A copy from a backup has no volume yet either, but its member may have run.
-        if says(names::UNBORN) && storage::has_volume(claim) {
-            changes["annotations"][names::UNBORN] = Value::Null;
+        if says(names::UNPROVISIONED) && storage::has_volume(claim) {
+            changes["annotations"][names::UNPROVISIONED] = Value::Null;
         }
         if changes == json!({}) {
             // In a request of their own, since the cluster may refuse what the manifest asks for.
@@ -236,12 +236,12 @@ pub(crate) async fn patch_claim(
     patch: &Value,
 ) -> Result<(), BackendError> {
     match record::behind(claim) {
-        Some(record) => patch_home(cx, &record, patch).await,
-        None => patch_home(cx, claim, patch).await,
+        Some(record) => patch_claim_or_record(cx, &record, patch).await,
+        None => patch_claim_or_record(cx, claim, patch).await,
     }
 }
 
-async fn patch_home<K: Namespaced>(
+async fn patch_claim_or_record<K: Namespaced>(
     cx: &EnsembleApi<'_>,
     home: &K,
     patch: &Value,
@@ -271,7 +271,7 @@ pub(crate) async fn take_back(
     observed: &Observed,
     ids: &[ServerId],
 ) -> Result<(), BackendError> {
-    let for_good = [Condemned::VolumeDeleted, Condemned::VolumeLost];
+    let for_good = [Unrecoverable::VolumeDeleted, Unrecoverable::VolumeLost];
     let for_good = for_good.map(|why| names::retired_value(&why.to_string()));
     for id in ids {
         let Ok(claim) = cx.data_claim(*id) else {
@@ -301,7 +301,7 @@ pub(crate) async fn grow(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), Backe
     Ok(())
 }
 
-/// Deletes the claim of the data last: as long as it exists the member has a home, and whatever is left will be
+/// Deletes the claim of the data last: as long as it exists the member has a volume, and whatever is left will be
 /// found again. But a claim for the wrong volume goes after it, since that is the reason to delete both.
 pub(crate) async fn delete(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), BackendError> {
     let mut claims = claims_of(cx, id);

@@ -58,7 +58,7 @@ impl UpdateSlots {
         // wait for that.
         if cluster.paused
             || cluster.suspended
-            || !restarts && !plan.waits_for_trial() && observed.is_whole()
+            || !restarts && !plan.waits_for_canary() && observed.is_whole()
         {
             taken.remove(&key);
             return UpdateSlot::NotNeeded;
@@ -164,11 +164,11 @@ mod tests {
         let (mut sick, well) = (ensemble("sick"), ensemble("well"));
         sick.0.members.get_mut(&ServerId(1)).unwrap().answer = None;
         assert_eq!(slot(&slots, &sick), UpdateSlot::NotNeeded);
-        let cure = next(&sick.1, &desired(&sick.1), &sick.0).next;
+        let fix = next(&sick.1, &desired(&sick.1), &sick.0).next;
         let id = ServerId(1);
-        assert_eq!(cure, Some(plan::Step::Restart { id }));
+        assert_eq!(fix, Some(plan::Step::Restart { id }));
         assert_eq!(slot(&slots, &well), UpdateSlot::Ours);
-        // Now the release is on trial, and the member may be well in a moment.
+        // Now the release is a canary, and the member may be well in a moment.
         assert_eq!(
             slot(&slots, &sick),
             UpdateSlot::Behind(vec!["ns/well".into()])

@@ -47,12 +47,12 @@ pub(crate) fn earlier(
     if mixed || Some(&uid) == claims_uid(ensemble) || !claims.iter().any(can_lead) {
         return Ok(recorded);
     }
-    let hindrance = |claim: &&PersistentVolumeClaim| {
-        let words = hindrance(ensemble, cluster, &claims, claim, &uid)?;
+    let blocker = |claim: &&PersistentVolumeClaim| {
+        let words = blocker(ensemble, cluster, &claims, claim, &uid)?;
         let object = format!("volume claim {}", claim.name_any());
         Some(Contradiction { object, words })
     };
-    match claims.iter().find_map(hindrance) {
+    match claims.iter().find_map(blocker) {
         Some(contradiction) => Err(contradiction),
         None => Ok(Some(uid)),
     }
@@ -104,7 +104,7 @@ pub(crate) fn note_copy(
 }
 
 /// Why a claim of the earlier ensemble `uid` cannot be taken over, and what to do about it.
-fn hindrance(
+fn blocker(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
     claims: &[&PersistentVolumeClaim],

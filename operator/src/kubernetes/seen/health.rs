@@ -15,7 +15,7 @@ use crate::kubernetes::seen::trouble::{self, Diagnosis};
 use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen, by_name, outgoing};
 use crate::membership::Address;
-use crate::observed::{Condemned, Instance, Member, PodFacts, TroubleKind, Withdrawal};
+use crate::observed::{Instance, Member, PodFacts, TroubleKind, Unrecoverable, Withdrawal};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, Template};
@@ -34,16 +34,17 @@ pub(crate) fn member(
     let on_pod = |key: &str| parts.pod?.annotations().get(key).cloned();
     let role = role_of(parts);
     // Without the claim of its data a member cannot come back, and whatever is left of it is removed.
-    let homeless = parts.data.is_none();
+    let lacks_volume = parts.data.is_none();
     let retired = said(names::RETIRED);
     let node = parts.pod.and_then(|pod| node_of(pod, seen));
     let mut member = Member {
-        retired: homeless || retired.is_some(),
-        replaced: homeless || retired.is_some_and(|why| names::was_replaced(why)),
-        instance: instance(parts.pod, homeless || is(names::STARTED)),
+        retired: lacks_volume || retired.is_some(),
+        replaced: lacks_volume || retired.is_some_and(|why| names::was_replaced(why)),
+        instance: instance(parts.pod, lacks_volume || is(names::STARTED)),
         template_hash: on_pod(names::TEMPLATE_HASH),
         manifest_hash: on_pod(names::MANIFEST_HASH),
-        unborn: parts.data.is_some_and(|claim| !has_volume(claim)) && is(names::UNBORN),
+        unprovisioned: parts.data.is_some_and(|claim| !has_volume(claim))
+            && is(names::UNPROVISIONED),
         pod: parts
             .pod
             .map(|pod| facts(pod, node, desired.template(role), seen, now))
@@ -79,12 +80,12 @@ pub(crate) fn condemn(
         .filter_map(|it| it.status.as_ref()?.phase.as_deref());
     let wants_log = outgoing::needs_log_volume(cluster, parts);
     let lost_log = wants_log && parts.log.is_none() && member.instance != Instance::New;
-    member.condemned = if parts.claims().any(is_deleted) || lost_log {
-        Some(Condemned::VolumeDeleted)
+    member.unrecoverable = if parts.claims().any(is_deleted) || lost_log {
+        Some(Unrecoverable::VolumeDeleted)
     } else if phases.any(|it| it == "Lost") {
-        Some(Condemned::VolumeLost)
+        Some(Unrecoverable::VolumeLost)
     } else if parts.pod.is_some_and(is_damaged) {
-        Some(Condemned::StorageDamaged)
+        Some(Unrecoverable::StorageDamaged)
     } else {
         // Only the kubelet may be down. But once the pod is deleted, its member is never healthy again, even if it serves.
         let stays = member.serves() && member.instance != Instance::Stopping;
@@ -92,9 +93,9 @@ pub(crate) fn condemn(
             .pod
             .filter(|_| !stays)
             .and_then(|pod| lost_node(cluster, pod, seen, now))
-            .map(Condemned::NodeLost)
+            .map(Unrecoverable::NodeLost)
     };
-    if let Some(why) = &member.condemned {
+    if let Some(why) = &member.unrecoverable {
         let (why, known) = (why.to_string(), member.trouble.as_ref());
         // The planner must still see that the node is not ready.
         let of_node = known.filter(|known| known.kind == TroubleKind::Node);
@@ -116,7 +117,7 @@ pub(crate) fn condemn(
     }
 }
 
-/// True if a home is still being created: the claim of its data exists, the one of its log does not, and no server has
+/// True if a volume is still being created: the claim of its data exists, the one of its log does not, and no server has
 /// run yet.
 pub(crate) fn is_unfinished(cluster: &Cluster, parts: &Parts<'_>) -> bool {
     let Some(data) = parts.data else {

@@ -201,7 +201,7 @@ pub fn observed(
             };
             let config = by_name(&seen.configs, &names::member_config(&cluster.name, *id));
             let wanted = desired.template(role);
-            member.pod.trial = updates::trial(cluster, pod, seen, now);
+            member.pod.canary = updates::canary(cluster, pod, seen, now);
             updates::note_resize(&mut member, (pod, config), wanted, seen, now);
             updates::note_size(&mut member, pod, wanted, anew);
             templates::note_outdated_pod(cluster, &mut member, pod, anew);

@@ -48,7 +48,7 @@ pub(super) fn note_deletions(
             && seen.file(&cluster.name, *id).is_none();
         if let Some(member) = observed.members.get_mut(id).filter(|_| is_deleted) {
             (member.retired, member.replaced, member.is_being_deleted) = (true, true, true);
-            (member.condemned, member.trouble) = (None, None);
+            (member.unrecoverable, member.trouble) = (None, None);
         }
     }
 }

@@ -94,7 +94,9 @@ pub(crate) fn is_wrong_order(cluster: &Cluster, claim: &PersistentVolumeClaim) -
     let differs = |(size, wanted)| match said.get(names::ORDERED) {
         Some(ordered) => *ordered != order(size, wanted),
         // It is from an earlier release, or made by hand.
-        None => said.contains_key(names::UNBORN) && wanted.is_some() && wanted != class(claim),
+        None => {
+            said.contains_key(names::UNPROVISIONED) && wanted.is_some() && wanted != class(claim)
+        }
     };
     is_open(claim)
         && (cluster.role(role(claim)).storage.ephemeral

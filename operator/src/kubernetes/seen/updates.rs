@@ -1,4 +1,4 @@
-//! How far a pod has come with its trial, with a resize in place, and with leaving the Services. Pure.
+//! How far a pod has come with its canary period, with a resize in place, and with leaving the Services. Pure.
 
 use std::time::Duration;
 
@@ -8,17 +8,17 @@ use kube::ResourceExt;
 
 use super::{Seen, condition, health};
 use crate::kubernetes::objects::names;
-use crate::observed::{Instance, Member, Resize, Trial};
+use crate::observed::{Canary, Instance, Member, Resize};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Template;
 use crate::wanted::validate::bytes;
 
 /// What a pod shows about its template. After a resize, only what has happened since then counts.
-pub(super) fn trial(cluster: &Cluster, pod: &Pod, seen: &Seen, now: Now) -> Trial {
+pub(super) fn canary(cluster: &Cluster, pod: &Pod, seen: &Seen, now: Now) -> Canary {
     let time = Duration::from_secs(cluster.min_ready_seconds.into());
     if time.is_zero() {
-        return Trial::Passed;
+        return Canary::Passed;
     }
     // By the node's clock, so that a new operator does not begin anew. By ours, in case that one is ahead.
     let lasts = |since: &Time, limit| {
@@ -29,9 +29,10 @@ pub(super) fn trial(cluster: &Cluster, pod: &Pod, seen: &Seen, now: Now) -> Tria
         .get(names::RESIZED)
         .and_then(|it| it.parse().ok())
         .map(Time);
-    let counts = |at: &Time| resized.as_ref() < Some(at) && !lasts(at, time * TRIALS_AFTER_CRASH);
+    let counts =
+        |at: &Time| resized.as_ref() < Some(at) && !lasts(at, time * CANARY_PERIODS_AFTER_CRASH);
     if let Some((container, _)) = restarts(pod).find(|(_, at)| counts(at)) {
-        return Trial::Failed(container.to_owned());
+        return Canary::Failed(container.to_owned());
     }
     match condition::is_ready(pod)
         && ready_since(pod)
@@ -39,12 +40,12 @@ pub(super) fn trial(cluster: &Cluster, pod: &Pod, seen: &Seen, now: Now) -> Tria
             .chain(&resized)
             .all(|it| lasts(it, time))
     {
-        true => Trial::Passed,
-        false => Trial::Open,
+        true => Canary::Passed,
+        false => Canary::Open,
     }
 }
 
-/// The moments from which [`trial`] counts.
+/// The moments from which [`canary`] counts.
 pub(super) fn beginnings(pod: &Pod) -> impl Iterator<Item = &Time> {
     restarts(pod).map(|(_, at)| at).chain(ready_since(pod))
 }
@@ -145,7 +146,7 @@ pub(super) fn are_marked<'a>(mut pods: impl Iterator<Item = &'a Pod> + Clone) ->
         && pods.any(|pod| mark(pod).is_some_and(|it| it == "false"))
 }
 
-/// A container that crashes a little later than a trial lasts must not pass between two crashes.
-const TRIALS_AFTER_CRASH: u32 = 10;
+/// A container that crashes a little later than a canary period lasts must not pass between two crashes.
+const CANARY_PERIODS_AFTER_CRASH: u32 = 10;
 /// How long a node may take to make room for a pod, or to take memory away from it.
 const RESIZE_WAIT: Duration = Duration::from_secs(60);

@@ -49,8 +49,8 @@ impl Check {
         if !self.last.as_ref().is_some_and(counts) {
             let refused = refusal(self.try_rights(cx, set, server).await)?.err();
             let mut obstacles = examine(cx, members, set, server).await?;
-            let cure = "give the operator the rights that its chart lists";
-            obstacles.extend(refused.map(|why| format!("{why}; {cure}")));
+            let fix = "give the operator the rights that its chart lists";
+            obstacles.extend(refused.map(|why| format!("{why}; {fix}")));
             let obstacle = Some(obstacles.join(". Also, ")).filter(|it| !it.is_empty());
             self.last = Some((generation, cx.now, obstacle));
         }
@@ -170,7 +170,7 @@ async fn publish_trial(
     cx.apply(&slice).await.map(drop)
 }
 
-/// Tells a refusal, which a person has to cure, from errors that pass.
+/// Tells a refusal, which a person has to fix, from errors that pass.
 fn refusal<T>(outcome: Result<T, BackendError>) -> Result<Result<T, String>, BackendError> {
     match outcome {
         Err(error) if error.class() == Class::Refused => Ok(Err(error.to_string())),

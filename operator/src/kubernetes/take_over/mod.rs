@@ -25,7 +25,7 @@ use crate::backend::{BackendError, ask_all};
 use crate::contact::Contact;
 use crate::crd::take_over::{Phase, Record};
 use crate::membership::ServerId;
-use crate::observed::take_over::{Names, Seats, first_survey, replicas, survey};
+use crate::observed::take_over::{Names, Seats, first_inspection, record_of, replicas};
 use crate::observed::{Member, Observed};
 use crate::plan::take_over::SeatStep;
 use crate::plan::take_over::resolve::OldSet;
@@ -95,7 +95,7 @@ impl Source {
                 }
             }
             (Some(set), _) => match inspect(cx, members, set).await {
-                Ok(found) => seats.survey = Some(found),
+                Ok(found) => seats.inspection = Some(found),
                 Err(why) => seats.obstacle = Some(why),
             },
         }
@@ -305,7 +305,8 @@ impl Source {
                 Err(_) if *id == leaves => continue,
                 answer => answer.map_err(BackendError::Refused)?,
             };
-            let now = survey(found(self.set.as_ref())?, &config).map_err(BackendError::Refused)?;
+            let now =
+                record_of(found(self.set.as_ref())?, &config).map_err(BackendError::Refused)?;
             if said != *id
                 || *record
                     != (Record {
@@ -388,7 +389,7 @@ async fn inspect(
         &pod.ok_or(format!("it has no pod {name}; all its servers must run"))?,
     )
     .await?;
-    let record = first_survey(set, &config)?;
+    let record = first_inspection(set, &config)?;
     progress::check_alias(cx.cluster, &record).map(|()| record)
 }
 

@@ -46,7 +46,7 @@ fn for_remedies() -> Vec<Run> {
     [
         "one-voter retain all-ids add-voters DeleteRetained",
         "damage Wait",
-        "one-voter used-volume claim-quota new-pool 184 SkipTrial",
+        "one-voter used-volume claim-quota new-pool 184 SkipCanary",
         "held-pod full-disk replace RemoveFinalizer",
         "backup bucket-away rest smaller AllowGap",
         "io-errors ReadLogs",

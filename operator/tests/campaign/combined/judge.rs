@@ -159,7 +159,7 @@ impl Judge {
             let still_s = now - since;
             // Passes are what costs time, so they get rarer while nothing moves.
             self.pass((still_s / 4).min(14)).await?;
-            let patience_s = match self.status.summary.health {
+            let time_limit_s = match self.status.summary.health {
                 Health::Healthy => NOTICED_S,
                 _ if self.calls_for_user() => RETRIED_S,
                 _ if still_s > STALLED_S => {
@@ -167,7 +167,7 @@ impl Judge {
                 }
                 _ => continue,
             };
-            if still_s >= patience_s && outline(&self.sim.world.lock()).0 == before {
+            if still_s >= time_limit_s && outline(&self.sim.world.lock()).0 == before {
                 return self.rules.check_still(&self.sim.world.lock(), &self.status);
             }
         }

@@ -118,7 +118,7 @@ fn edit(world: &World, advice: &Advice, remedy: Remedy) -> Option<String> {
         Remedy::CorrectPod if has("scratch:") => "image: null".into(),
         Remedy::CorrectConfig => "config: null".into(),
         Remedy::CorrectSidecar => "pod: {overrides: null}".into(),
-        Remedy::SkipTrial => "updatePolicy: {minReadySeconds: 0}".into(),
+        Remedy::SkipCanary => "updatePolicy: {minReadySeconds: 0}".into(),
         Remedy::SetFsGroup => "pod: {securityContext: {fsGroup: 2000}}".into(),
         Remedy::RaiseMemory => format!(
             "resources: {{limits: {{memory: {}Mi}}}}",

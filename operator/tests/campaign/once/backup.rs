@@ -3,7 +3,7 @@
 use operator::kubernetes::objects::names;
 use serde_json::{Value, json};
 
-use super::recovery::{consent, converge_with_crashes, lose_volumes, lost, voters};
+use super::recovery::{approval, converge_with_crashes, lose_volumes, lost, voters};
 use super::{applied, play, running};
 use crate::campaign::process::Watch;
 use crate::campaign::recovery::{OFFER, with_backup};
@@ -150,7 +150,7 @@ fn a_backup_on_a_volume_grows_is_a_copy_and_outlives_the_ensemble() {
             "backup intact, 1 gone, 2 gone, 3 gone"
         );
         assert!(sim.warning("Stalled").unwrap().contains(OFFER));
-        consent(&sim, 0);
+        approval(&sim, 0);
         sim.converge().await?;
         assert_eq!(voters(&sim), [4, 5, 6]);
         delete_ensemble(&mut sim.world.lock());

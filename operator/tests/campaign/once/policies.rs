@@ -17,7 +17,7 @@ use crate::campaign::scenarios::{delete, delete_ensemble, delete_pod, spec};
 const UID: &str = "/metadata/uid";
 
 #[test]
-fn a_plain_restart_waits_for_no_trial_and_a_change_for_one() {
+fn a_plain_restart_waits_for_no_canary_and_a_change_for_one() {
     play(async || {
         let mut waits = Vec::new();
         for edit in [
@@ -36,7 +36,7 @@ fn a_plain_restart_waits_for_no_trial_and_a_change_for_one() {
 }
 
 #[test]
-fn a_pod_that_is_lost_at_any_moment_of_a_trial_gets_what_worked() {
+fn a_pod_that_is_lost_at_any_moment_of_a_canary_gets_what_worked() {
     play(async || {
         for moment in [1, 5, 12, 30] {
             let mut sim = running(spec(3, 0)).await;
@@ -53,7 +53,7 @@ fn a_pod_that_is_lost_at_any_moment_of_a_trial_gets_what_worked() {
 }
 
 #[test]
-fn a_sidecar_that_fails_after_its_trial_stops_the_rollout_too() {
+fn a_sidecar_that_fails_after_its_canary_stops_the_rollout_too() {
     play(async || {
         let mut sim = running(spec(5, 0)).await;
         sim.edit(|spec| spec["pod"] = sidecar("fails-after:50"));

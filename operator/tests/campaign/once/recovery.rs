@@ -31,8 +31,8 @@ pub(super) async fn lost(sim: &mut Sim) -> Result<String, String> {
     Ok(Vec::from_iter(words).join(", ").replace('"', ""))
 }
 
-/// Consents to the copy at this place in the list.
-pub(super) fn consent(sim: &Sim, place: usize) {
+/// Approves the copy at this place in the list.
+pub(super) fn approval(sim: &Sim, place: usize) {
     recovery::approve(&mut sim.world.lock(), place);
 }
 
@@ -78,7 +78,7 @@ fn a_recovery_survives_the_end_of_the_operator_at_each_step_and_pages_nobody() {
         empty(&mut sim.world.lock(), &[2]);
         lose_volumes(&sim, &[3]);
         assert_eq!(lost(&mut sim).await?, "1 intact, 2 empty, 3 gone");
-        consent(&sim, 0);
+        approval(&sim, 0);
         converge_with_crashes(&mut sim, |sim| {
             assert_eq!(voters(sim), [1, 4, 5]);
             assert_eq!(
@@ -107,7 +107,7 @@ fn an_outage_is_no_lost_quorum() {
 }
 
 #[test]
-fn a_forgotten_consent_approves_nothing_even_with_the_right_zxid() {
+fn a_forgotten_approval_approves_nothing_even_with_the_right_zxid() {
     play(async || {
         let mut sim = running(spec(3, 0)).await;
         sim.world.lock().ensemble.load = false;
@@ -120,12 +120,12 @@ fn a_forgotten_consent_approves_nothing_even_with_the_right_zxid() {
         sim.until_said("ConsentSpent").await?;
         sim.edit(|spec| spec["repair"]["recoverFrom"]["zxid"] = json!("0x7"));
         sim.until_said("NoSuchCopy").await?;
-        consent(&sim, 0);
+        approval(&sim, 0);
         sim.converge().await?;
         assert_eq!(sim.warning("RecoveryRefused"), None);
         lose_volumes(&sim, &[4, 5]);
         assert_eq!(lost(&mut sim).await?, "1 intact, 4 gone, 5 gone");
-        consent(&sim, 0);
+        approval(&sim, 0);
         sim.converge().await?;
         assert_eq!(voters(&sim), [1, 6, 7]);
         Ok(())
@@ -139,7 +139,7 @@ fn old_voters_that_return_are_never_started() {
         let before = sim.world.lock().clone();
         lose_volumes(&sim, &[2, 3]);
         lost(&mut sim).await?;
-        consent(&sim, 0);
+        approval(&sim, 0);
         // Without a leader, every other voter that is down would be started.
         sim.until_said("begin a new history with member 1\",\"startedAt")
             .await?;
@@ -178,7 +178,7 @@ fn a_recovery_waits_for_voters_that_may_run_out_of_reach() {
         (2..=3).for_each(|id| lose_node(&mut sim.world.lock(), id, true));
         lose_volumes(&sim, &[2, 3]);
         lost(&mut sim).await?;
-        consent(&sim, 0);
+        approval(&sim, 0);
         sim.steps(60).await?;
         assert_eq!(
             sim.status()["plan"]["waiting"],
@@ -195,7 +195,7 @@ fn an_observers_copy_can_be_chosen_after_another_has_failed() {
         let mut sim = running(json!({"observers": {"replicas": 1, "storage": {"log": {}}}})).await;
         lose_volumes(&sim, &[2, 3]);
         assert_eq!(lost(&mut sim).await?, "1 intact, 4 intact, 2 gone, 3 gone");
-        consent(&sim, 0);
+        approval(&sim, 0);
         sim.step().await?;
         sim.world.lock().damage(1);
         sim.until_said("SeedFailed").await?;
@@ -204,7 +204,7 @@ fn an_observers_copy_can_be_chosen_after_another_has_failed() {
                 .unwrap()
                 .contains("has failed: the source cannot be read")
         );
-        consent(&sim, 1);
+        approval(&sim, 1);
         sim.converge().await?;
         assert_eq!(voters(&sim), [5, 6, 7]);
         assert_eq!(sim.status()["membership"]["observers"], json!([8]));
@@ -221,7 +221,7 @@ fn a_survivor_tells_of_the_lost_quorum_when_the_status_is_lost_too() {
         sim.steps(10).await?;
         sim.world.lock().create_ensemble(spec(3, 0));
         assert_eq!(lost(&mut sim).await?, "1 intact");
-        consent(&sim, 0);
+        approval(&sim, 0);
         sim.converge().await?;
         assert_eq!(voters(&sim), [1, 4, 5]);
         Ok(())

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use kube::core::{Selector, SelectorExt};
 use operator_model::crd::take_over::is_client_port;
 use operator_model::crd::{API_VERSION, GROUP, KIND};
-use operator_model::observed::seats::{first_survey, replicas};
+use operator_model::observed::seats::{first_inspection, replicas};
 use operator_model::plan::take_over::check::OldServers;
 use operator_model::wanted::validate::{bytes, validate_all};
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ pub struct Found {
 /// The result.
 #[derive(Debug, Default)]
 pub struct Advice {
-    /// The reasons why it cannot be taken over, each with its cure.
+    /// The reasons why it cannot be taken over, each with its fix.
     pub obstacles: Vec<String>,
     /// Things to do or to know first.
     pub notes: Vec<String>,
@@ -52,7 +52,7 @@ pub fn advise(found: &Found, name: &str) -> Advice {
     let config = found.config.as_ref().map_err(|why| format!("cannot read /zookeeper/config from its first pod: {why}; it must serve on port 2181, with ZooKeeper 3.5 or later"));
     advice
         .obstacles
-        .extend(config.and_then(|it| first_survey(set, it)).err());
+        .extend(config.and_then(|it| first_inspection(set, it)).err());
     let (ready, all) = (
         set.status
             .as_ref()

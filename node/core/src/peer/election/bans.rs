@@ -7,7 +7,7 @@ use std::hash::BuildHasher;
 
 use super::{Election, Vote};
 use crate::hash::Seed;
-use crate::peer::local::standing::NO_HISTORY;
+use crate::peer::local::history_state::NO_HISTORY;
 use crate::peer::local::{Context, Local};
 use crate::proto::election::PeerState;
 use crate::zxid::{ServerId, Time};

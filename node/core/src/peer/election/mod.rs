@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::peer::effect::Effect;
-use crate::peer::local::standing::HistoryNews;
+use crate::peer::local::history_state::HistoryNews;
 use crate::peer::local::{Context, Local};
 use crate::proto::election::{Notification, PeerState};
 use crate::zxid::{ServerId, Time};
@@ -140,7 +140,7 @@ impl Election {
 
     /// This process was suspended. Restarts the waiting times, so that messages which arrived meanwhile are read before
     /// anything is decided.
-    pub(crate) fn excuse(&mut self, now: Time, local: &Local) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, local: &Local) {
         self.quiet_since = now;
         if let Some(at) = &mut self.decide_at {
             *at = now.after(local.timing.finalize_wait_ms);

@@ -1,8 +1,8 @@
 //! State that a peer keeps in every role: its identity, epochs, configurations, history and last vote.
 
+pub mod history_state;
 mod lists;
 pub(crate) mod standby;
-pub mod standing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use zoo::server_list::Role;
 use crate::limits;
 use crate::peer::effect::{Effect, Effects, LogCommand};
 use crate::peer::election::vote::Vote;
+use crate::peer::local::history_state::{HistoryState, Recovered, Word};
 use crate::peer::local::lists::List;
 use crate::peer::local::standby::Standby;
-use crate::peer::local::standing::{Recovered, Standing, Word};
 use crate::peer::timing::Timing;
 use crate::peer::zab::history::History;
 use crate::proto::election::{Notification, PeerState};
@@ -134,7 +134,7 @@ pub(crate) struct Local {
     /// State of the election connections, as reported by the shell. Servers not yet reported are absent.
     pub(crate) links: BTreeMap<ServerId, bool>,
     /// State of this server's own history, which decides if it votes.
-    pub(crate) standing: Standing,
+    pub(crate) history_state: HistoryState,
     /// Voters that have said they have no history.
     pub(crate) known_empty: BTreeSet<ServerId>,
     /// Servers that have sent a message since their election connection came up.
@@ -199,14 +199,14 @@ impl Local {
             last_zxid,
             recent,
             last_seen_config,
-            standing,
+            history_state,
         } = recovered;
         let observer = config.is_observer();
         let keeps_disk = config.keeps_disk(last_seen_config.as_ref());
         let copied_to = copied_before_start(&config, options, accepted_epoch, last_zxid);
         // If its disk was lost, so were the promises it made before the restart. It then waits until no leader can
         // still rely on one.
-        let remembers = keeps_disk && standing == Standing::Whole;
+        let remembers = keeps_disk && history_state == HistoryState::Whole;
         let votes_from = match remembers {
             true => now,
             // The other server's clock may run at half the speed of this one's.
@@ -229,9 +229,9 @@ impl Local {
             round: 0,
             vote: Vote::NONE,
             links: BTreeMap::new(),
-            standing: match keeps_disk {
-                true => standing,
-                false => Standing::Lost,
+            history_state: match keeps_disk {
+                true => history_state,
+                false => HistoryState::Lost,
             },
             known_empty: BTreeSet::new(),
             heard_from: BTreeSet::new(),
@@ -272,7 +272,7 @@ impl Local {
         self.noted_mismatch == Some(true)
     }
 
-    /// Notes the successor in a farewell. It is waited for as long as a silent leader would be, even if it has led a moment ago.
+    /// Notes the successor in a handover notice. It is waited for as long as a silent leader would be, even if it has led a moment ago.
     pub(crate) fn make_way_for(&mut self, now: Time, successor: Option<ServerId>) {
         if let Some(id) = successor.filter(|id| *id != self.my_id) {
             self.avoided.remove(&id);

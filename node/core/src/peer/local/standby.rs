@@ -104,7 +104,7 @@ impl Local {
     ) {
         let (source, ours) = (source_under(leader), self.current_epoch);
         self.warn(leader, format!(
-            "{source} with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. {CURE}"
+            "{source} with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. {FIX}"
         ), effects);
     }
 
@@ -122,7 +122,7 @@ impl Local {
         self.refused = Some((leader, now.after(pause_ms)));
         let source = source_under(leader);
         self.warn(leader, format!(
-            "{source}, but lacks what this standby has at {path:?}: it does not follow. If this lasts, the source has lost data, or is another ensemble. {CURE}"
+            "{source}, but lacks what this standby has at {path:?}: it does not follow. If this lasts, the source has lost data, or is another ensemble. {FIX}"
         ), effects);
     }
 }
@@ -134,4 +134,4 @@ fn source_under(leader: ServerId) -> String {
     }
 }
 
-const CURE: &str = "To keep the standby's data, stop the source and promote the standby. To accept the source's, stop this server and empty its version-2 directories";
+const FIX: &str = "To keep the standby's data, stop the source and promote the standby. To accept the source's, stop this server and empty its version-2 directories";

@@ -10,7 +10,7 @@ use crate::peer::cause::DropCause;
 use crate::peer::effect::Answer;
 use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
-use crate::proto::dialect::{Dialect, Extension};
+use crate::proto::feature_level::{Extension, FeatureLevel};
 use crate::proto::quorum::{LeaderInfo, LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
@@ -44,7 +44,7 @@ pub(crate) struct LearnerLink {
     /// True if it was told to become an observer. It will close this connection, even if it has its vote back by then.
     pub(crate) is_demoted: bool,
     /// The extensions that both sides know.
-    pub(crate) dialect: Dialect,
+    pub(crate) feature_level: FeatureLevel,
     /// True if it keeps its log when it gets a snapshot, as Apache's servers do.
     pub(crate) keeps_log: bool,
     /// Its revalidations whose answers must go out in order, each with the answer if that waits for an earlier one.
@@ -88,8 +88,8 @@ impl LearnerLink {
             observer,
             has_own_list: observer && info.config_version == Zxid::ZERO,
             is_demoted: false,
-            dialect: earlier::dialect(info),
-            keeps_log: !earlier::dialect(info).has(Extension::SnapshotReplacesLog),
+            feature_level: earlier::feature_level(info),
+            keeps_log: !earlier::feature_level(info).has(Extension::SnapshotReplacesLog),
             revalidations: VecDeque::new(),
             answer: earlier::answer(info),
             state,
@@ -112,7 +112,7 @@ impl LearnerLink {
         self.state = LearnerState::Active;
         self.silent_at = now.after(timing.sync_ms());
         self.silence = Silence::new(now);
-        if self.dialect.has(Extension::EarlyPings) {
+        if self.feature_level.has(Extension::EarlyPings) {
             // It has answered pings from the beginning.
             self.silence.expect(now, timing.beat_ms());
             self.until_first_report = self.pings.len() + 1;
@@ -163,14 +163,15 @@ impl LearnerLink {
         let start = followed_at.after(2 * timing.beat_ms()).min(own).min(now);
         let grant = lease::grant(self.pings.len(), self.answered_at, start);
         self.pings.push_back((round, now));
-        let has_lease = self.dialect.has(Extension::Leases) && self.state == LearnerState::Active;
+        let has_lease =
+            self.feature_level.has(Extension::Leases) && self.state == LearnerState::Active;
         let sessions = has_lease.then(|| vec![grant]);
         Packet::Ping { zxid, sessions }
     }
 
     /// Notes its question about a session. One answer out of order would block all later ones in Apache's observer master.
     pub(crate) fn note_revalidation(&mut self, session: SessionId, local: &Local) {
-        if local.options.has_relays && !self.dialect.has(Extension::ConfirmedAnswers) {
+        if local.options.has_relays && !self.feature_level.has(Extension::ConfirmedAnswers) {
             self.revalidations.push_back((session, None));
         }
     }
@@ -207,7 +208,7 @@ impl LearnerLink {
     pub(crate) fn expects_pings(&self) -> bool {
         let has_leader_info = !matches!(self.state, LearnerState::AwaitingEpoch { .. });
         self.state == LearnerState::Active
-            || self.dialect.has(Extension::EarlyPings) && has_leader_info
+            || self.feature_level.has(Extension::EarlyPings) && has_leader_info
     }
 
     /// How long it may be silent.
@@ -236,9 +237,9 @@ impl LearnerLink {
     }
 
     /// This process was suspended for `ms`.
-    pub(crate) fn excuse(&mut self, now: Time, ms: u64, local: &Local) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, local: &Local) {
         self.silent_at = self.silent_at.after(ms);
-        self.silence.excuse(now, ms, &local.timing);
+        self.silence.extend_deadlines(now, ms, &local.timing);
         for (_, at) in self.unacked.iter_mut().flatten() {
             *at = at.after(ms);
         }
@@ -250,7 +251,7 @@ impl LearnerLink {
         let is_loading =
             self.state == LearnerState::AwaitingNewLeaderAck && self.snapshot_since.is_some();
         let answers =
-            self.dialect.has(Extension::EarlyPings) && self.expects_pings() && !is_loading;
+            self.feature_level.has(Extension::EarlyPings) && self.expects_pings() && !is_loading;
         let ms = local
             .timing
             .doubled(local.timing.silence_min_ms, local.slow_attempts);

@@ -3,9 +3,9 @@
 use super::history::History;
 use super::learner_link::{LearnerLink, LearnerState};
 use crate::peer::effect::{Effect, LinkId};
-use crate::peer::local::standing::NO_HISTORY;
+use crate::peer::local::history_state::NO_HISTORY;
 use crate::peer::local::{Context, Local};
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
@@ -153,7 +153,7 @@ pub(crate) fn send_history(
             committed
         }
         SyncPlan::Truncate { to } if let Some(txn) = history.txn_at(to) => {
-            let txn = learner.dialect.has(Extension::Headers).then_some(txn);
+            let txn = learner.feature_level.has(Extension::Headers).then_some(txn);
             send(Packet::Trunc { to, txn });
             to
         }
@@ -215,7 +215,7 @@ fn send_snapshot(
         .filter(|txn| txn.zxid == last_zxid && !cx.local.options.forces_snapshots);
     let mut or_diff = last_txn.and_then(|txn| history.logged_diff(txn));
     if let Some(diff) = &mut or_diff {
-        diff.is_streamed = learner.dialect.has(Extension::Health) && applied > start;
+        diff.is_streamed = learner.feature_level.has(Extension::Health) && applied > start;
     }
     cx.effects.push(Effect::SendSnapshot {
         link,

@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use crate::crd::recovery::{CopyStatus, INTACT};
 use crate::membership::{Role, ServerId};
 use crate::observed::backup::Bucket;
-use crate::observed::{Condemned, Instance, Member, Observed, epoch};
+use crate::observed::{Instance, Member, Observed, Unrecoverable, epoch};
 use crate::wanted::cluster::Cluster;
 
 /// True if too few voters have data to ever elect a leader. Voters without volumes have no way back, and may begin again by themselves.
@@ -103,7 +103,7 @@ fn data(member: Option<&Member>) -> Data {
         && !member.is_cut_off();
     match member.disk {
         _ if member.lost_its_volume() && !holds_on => Data::Gone,
-        _ if member.condemned == Some(Condemned::StorageDamaged) => Data::Damaged,
+        _ if member.unrecoverable == Some(Unrecoverable::StorageDamaged) => Data::Damaged,
         None => Data::Unknown,
         Some(disk) if disk.can_vote && disk.epoch > 0 => Data::Intact,
         Some(disk) if disk.can_vote => Data::Unknown,

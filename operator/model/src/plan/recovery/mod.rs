@@ -1,8 +1,8 @@
 //! Begins a new history from one copy of the data: after a lost quorum, or for a new ensemble with `spec.restore`.
 //!
 //! ```text
-//! consent ─▶ Stopping ─────────▶ Seeding ─────▶ Waiting ───────────▶ Done
-//!            stop all members,   `zke seed`     withdraw the order,  the other concerns start
+//! approval ─▶ Stopping ────────▶ Seeding ─────▶ Waiting ───────────▶ Done
+//!            stop all members,   `zke seed`     withdraw the order,  the other rules start
 //!            retire the others                  outwait sessions     one voter, and grow
 //! ```
 //!
@@ -19,7 +19,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use self::copies::{copies, voter_count, voters};
 use super::suspension::stop;
-use super::{Concern, Reason, Step, Verdict};
+use super::{Reason, Rule, Step, Verdict};
 use crate::crd::recovery::{Phase, RecoverFrom, RecoveryStatus};
 use crate::crd::spec::Retention;
 use crate::membership::{Role, SERVER_ID_MAX, ServerId};
@@ -29,30 +29,30 @@ use crate::wanted::backup::Source;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-/// The concerns of a recovery, by rank.
-pub(super) const CONCERNS: &[Concern] = &[
+/// The rules of a recovery, by rank.
+pub(super) const RULES: &[Rule] = &[
     begin,      // the manifest approves another copy
     clear_away, // members run, or are not written off yet
     proceed,    // the phase is not over
 ];
 
-/// Begins a recovery if the manifest consents to one of the copies. Another copy may be chosen until one is seeded.
+/// Begins a recovery if the manifest approves one of the copies. Another copy may be chosen until one is seeded.
 pub(super) fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let recovery = &observed.recovery;
     let is_seeded = recovery
         .under_way()
         .is_some_and(|it| it.phase == Phase::Waiting);
-    let consent = &cluster.recover_from;
-    if consent.is_none() || *consent == recovery.spent || is_seeded {
+    let approval = &cluster.recover_from;
+    if approval.is_none() || *approval == recovery.spent || is_seeded {
         return Verdict::Pass;
     }
     if !copies(cluster, observed)
         .iter()
-        .any(|it| it.consent() == *consent)
+        .any(|it| it.approval() == *approval)
     {
         return Verdict::Pass;
     }
-    decide(cluster, observed, consent.clone())
+    decide(cluster, observed, approval.clone())
 }
 
 /// Withdraws the seed, stops the members, and retires the former ones. After a recovery, that concerns only those that return.

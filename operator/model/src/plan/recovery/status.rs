@@ -1,4 +1,4 @@
-//! The record of a recovery, and of the consent to it.
+//! The record of a recovery, and of its approval.
 
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::recovery::Phase;
@@ -8,7 +8,7 @@ use crate::observed::{Member, Observed};
 use crate::plan::{Plan, Step};
 use crate::wanted::cluster::Cluster;
 
-/// Records the next phase. One write spends the consent and replaces the membership.
+/// Records the next phase. One write spends the approval and replaces the membership.
 pub(crate) fn record(
     cluster: &Cluster,
     observed: &Observed,
@@ -36,8 +36,8 @@ pub(crate) fn refused(
     observed: &Observed,
     status: &ZooKeeperEnsembleStatus,
 ) -> Option<Finding> {
-    let consent = Some(cluster.recover_from.clone()?);
-    let used = status.recovery.as_ref().filter(|it| it.from == consent);
+    let approval = Some(cluster.recover_from.clone()?);
+    let used = status.recovery.as_ref().filter(|it| it.from == approval);
     let was_recovering = observed.recovery.under_way().is_some();
     if used.is_some_and(|it| it.phase != Phase::Done || was_recovering || status.copies.is_empty())
     {
@@ -45,12 +45,12 @@ pub(crate) fn refused(
     }
     let (reason, words) = if status.copies.is_empty() {
         ("QuorumNotLost", "the quorum is not lost; remove it")
-    } else if status.spent_consent == consent {
+    } else if status.spent_consent == approval {
         (
             "ConsentSpent",
             "it was set before this loss; remove it, and then set it anew",
         )
-    } else if status.copies.iter().all(|it| it.consent() != consent) {
+    } else if status.copies.iter().all(|it| it.approval() != approval) {
         (
             "NoSuchCopy",
             "it matches no intact copy in status.copies; correct it",

@@ -1,7 +1,7 @@
 //! The plan of a standby. Each member observes the source by itself, so there is no leader to ask and no quorum to protect.
 //!
 //! ```text
-//! SourceRuns ⇄ SourceDown ──promoteAt──▶ Promoted: members get their own list, and the usual concerns take over
+//! SourceRuns ⇄ SourceDown ──promoteAt──▶ Promoted: members get their own list, and the usual rules take over
 //! ```
 //!
 //! The initial membership is the one that a promotion would start. It follows the manifest until then.
@@ -12,19 +12,19 @@ pub(crate) mod status;
 
 use std::cmp::Reverse;
 
-use super::{Concern, Reason, Step, Verdict, for_all, repair, rollout, suspension, tls};
+use super::{Reason, Rule, Step, Verdict, for_all, repair, rollout, suspension, tls};
 use crate::crd::spec::Retention;
 use crate::crd::standby::{FollowState, FollowStatus, LATEST, first_id, source, zxid_in};
 use crate::membership::{Membership, Role, SERVER_ID_MAX, ServerId};
 use crate::observed::standby::Position;
-use crate::observed::{Answer, Condemned, Instance, Member, Observed, State};
+use crate::observed::{Answer, Instance, Member, Observed, State, Unrecoverable};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 use site::SiteWait;
 
-/// The concerns of a standby, by rank.
-pub(super) const CONCERNS: &[Concern] = &[
-    suspension::concern,          // all members are to stop
+/// The rules of a standby, by rank.
+pub(super) const RULES: &[Rule] = &[
+    suspension::rule,             // all members are to stop
     know_source,                  // nothing names the source
     promote,                      // the manifest approves the promotion
     repair::cancel_wrong_volumes, // claims wait for a volume that is no longer asked for
@@ -33,7 +33,7 @@ pub(super) const CONCERNS: &[Concern] = &[
     shift,                        // the manifest asks for another stage of TLS
     dismiss,                      // members are surplus or lost
     super::start,                 // members are down
-    super::growth::concern,       // volumes or pods can grow without a restart
+    super::growth::rule,          // volumes or pods can grow without a restart
     rollout::resizing,            // a kubelet has yet to resize a pod
     restart,                      // members run with an old template or source
     super::grow,                  // volumes are too small
@@ -48,9 +48,9 @@ pub(super) const CONCERNS: &[Concern] = &[
 
 /// Why `promoteAt` has no effect, as a reason and in words. `None` if it has one, or is not set.
 fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, String)> {
-    let consent = Some(consent(cluster)?.clone());
+    let approval = Some(approval(cluster)?.clone());
     let record = &observed.standby()?.record;
-    if record.state == FollowState::SourceRuns || record.spent_consent == consent {
+    if record.state == FollowState::SourceRuns || record.spent_consent == approval {
         let words = "it was set while the source ran; remove it, stop the source, and set it anew";
         return Some(("SourceRan", words.into()));
     }
@@ -65,7 +65,7 @@ fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, Stri
         return Some(("TooFewCopies", words));
     }
     // For `latest`, that is all.
-    let needed = zxid_in(&consent)?.max(zxid_in(&record.source_zxid).unwrap_or_default());
+    let needed = zxid_in(&approval)?.max(zxid_in(&record.source_zxid).unwrap_or_default());
     let own = observed.positions().max().filter(|own| *own < needed)?;
     let words = format!(
         "the standby ends at {own:#x}, and the source at {needed:#x}; start the source and try again, or accept the loss with {LATEST:?}"
@@ -74,7 +74,7 @@ fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, Stri
 }
 
 /// The value of `promoteAt`.
-fn consent(cluster: &Cluster) -> Option<&String> {
+fn approval(cluster: &Cluster) -> Option<&String> {
     cluster.follow.as_ref()?.promote_at.as_ref()
 }
 
@@ -90,7 +90,7 @@ pub(super) fn convert(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict 
 
 /// For a forecast: lets every member catch up, and the source stop if the manifest expects that.
 pub(super) fn settle(cluster: &Cluster, world: &mut Observed) {
-    let state = consent(cluster).map_or(State::Observer, |_| State::NotServing);
+    let state = approval(cluster).map_or(State::Observer, |_| State::NotServing);
     let standby = Some(Position {
         zxid: u64::MAX,
         is_confirmed: true,
@@ -130,23 +130,23 @@ fn know_source(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 }
 
 fn promote(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    match consent(cluster).is_some() && refusal(cluster, observed).is_none() {
+    match approval(cluster).is_some() && refusal(cluster, observed).is_none() {
         true => Verdict::Do(Step::PromoteStandby),
         false => Verdict::Pass,
     }
 }
 
-/// Records the members that the manifest asks for, and creates their homes. Of too many, those with the most data stay.
+/// Records the members that the manifest asks for, and creates their volumes. Of too many, those with the most data stay.
 fn enlist(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let listed = observed.initial.clone().unwrap_or_default();
     let first = first_id(cluster.follow.as_ref(), &source(&record(observed).servers));
-    let has_home = |id: &ServerId| observed.members.contains_key(id);
+    let has_volume = |id: &ServerId| observed.members.contains_key(id);
     // Home refuses a member with any other id.
     let allowed = observed.home().and_then(|it| zoo::site::ids(&it.ids));
     let allowed = allowed.map(|it| u32::from(*it.start())..=u32::from(*it.end()));
     let mut free: Vec<ServerId> = (allowed.clone().unwrap_or(first..=SERVER_ID_MAX))
         .map(ServerId)
-        .filter(|id| !has_home(id) && !cluster.external.contains(id))
+        .filter(|id| !has_volume(id) && !cluster.external.contains(id))
         .collect();
     let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
         let mut ids: Vec<ServerId> = observed.with_role(role).collect();
@@ -160,7 +160,7 @@ fn enlist(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
         ids
     });
     let is_set_up = |ids: &[ServerId], role| {
-        ids.iter().all(has_home) && listed.with_role(role).eq(ids.iter().copied())
+        ids.iter().all(has_volume) && listed.with_role(role).eq(ids.iter().copied())
     };
     if voters.len() < cluster.voters.replicas {
         Verdict::Wait(Reason::NoFreeId)
@@ -190,8 +190,8 @@ fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let step = observed.members.iter().find_map(|(&id, member)| {
         let data = cluster.role(member.role).storage.when_scaled_down;
         if listed.role(id).is_some() {
-            let why = member.condemned.clone()?;
-            let may = cluster.replace_damaged || matches!(why, Condemned::NodeLost(_));
+            let why = member.unrecoverable.clone()?;
+            let may = cluster.replace_damaged || matches!(why, Unrecoverable::NodeLost(_));
             return may.then_some(Step::Replace { id, why });
         }
         let is_due = !member.retired || member.replaced && data == Retention::Delete;
@@ -217,7 +217,7 @@ fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         return Verdict::Pass;
     };
     let step = rollout::update(observed, id);
-    match super::trial::check(desired, observed, id) {
+    match super::canary::check(desired, observed, id) {
         Err(why) if observed.ready(id) => Verdict::Wait(Reason::Unsafe {
             step: step.to_string(),
             why,

@@ -1,6 +1,6 @@
 //! The changes that a standby makes to the planner's inputs.
 //!
-//! The manifest makes a standby only of a new ensemble. From then on the status decides, or the members' homes if that is lost.
+//! The manifest makes a standby only of a new ensemble. From then on the status decides, or the members' volumes if that is lost.
 //! So `spec.follow` cannot overwrite a history, and its removal cannot begin one.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -23,7 +23,7 @@ impl Cluster {
 }
 
 impl Observed {
-    /// Decides if this is a standby. `marks` are those of the members' homes.
+    /// Decides if this is a standby. `marks` are those of the members' volumes.
     pub fn set_follow(
         &mut self,
         spec: Option<&FollowSpec>,

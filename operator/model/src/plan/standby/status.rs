@@ -1,6 +1,6 @@
 //! The record and the conditions of a standby.
 
-use super::{consent, refusal};
+use super::{approval, refusal};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::standby::{FollowState, FollowStatus, LATEST, PROMOTION_REFUSED};
 use crate::crd::status::Finding;
@@ -24,9 +24,9 @@ pub(crate) fn record(
         status.membership.clone_from(&status.initial);
     }
     // A forgotten field must not turn the next break in the network into a second history.
-    let consent = consent(cluster).cloned();
-    let is_spent = record.state != FollowState::SourceDown || record.spent_consent == consent;
-    record.spent_consent = consent.filter(|_| is_spent);
+    let approval = approval(cluster).cloned();
+    let is_spent = record.state != FollowState::SourceDown || record.spent_consent == approval;
+    record.spent_consent = approval.filter(|_| is_spent);
 }
 
 /// Clears the fields that change all the time while the source runs.

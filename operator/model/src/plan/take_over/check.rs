@@ -62,7 +62,7 @@ impl OldServers {
         list.map(|it| items(it)).unwrap_or_default()
     }
 
-    /// The reasons why members with this manifest must not take a seat, each with its cure.
+    /// The reasons why members with this manifest must not take a seat, each with its fix.
     pub fn obstacles(&self, cluster: &Cluster, logins: &Logins) -> Vec<String> {
         let or_image = self.image_change.as_ref().map(|it| format!(", or {it}"));
         let or_image = or_image.unwrap_or_default();

@@ -19,7 +19,7 @@ pub(crate) fn after(
     let seats = &mut world.seats;
     match step {
         SeatStep::Record(record) => {
-            if seats.survey.take().is_some() {
+            if seats.inspection.take().is_some() {
                 let servers = record
                     .ids()
                     .map(|id| (id, Server::imagined(id, Role::Voter)))

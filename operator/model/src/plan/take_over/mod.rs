@@ -20,7 +20,7 @@ pub(crate) mod status;
 mod words;
 
 use super::safety::Unsafe;
-use super::{Concern, Reason, Step, Verdict, rollout, tls};
+use super::{Reason, Rule, Step, Verdict, rollout, tls};
 use crate::crd::spec::Retention;
 use crate::crd::take_over::{Phase, Record, TakeOver};
 use crate::membership::{Role, ServerId};
@@ -78,15 +78,15 @@ pub enum SeatWait {
     },
 }
 
-/// The concerns before the first seat moves, by rank.
-pub(super) const WATCHING: &[Concern] = &[survey, obstacle, trial, begin, rest];
+/// The rules before the first seat moves, by rank.
+pub(super) const WATCHING: &[Rule] = &[inspect, obstacle, trial, begin, rest];
 
-/// The concerns while seats may go back.
-pub(super) const MOVING: &[Concern] = &[
+/// The rules while seats may go back.
+pub(super) const MOVING: &[Rule] = &[
     fence,        // a member's seat has no placeholder
     mend_names,   // a server that is needed lacks its name
     give_back,    // the next old server can return
-    keep_homes,   // a seat has no member, or its member no volume
+    keep_volumes, // a seat has no member, or its member no volume
     keep_running, // members are down
     obstacle,     // a person has to act
     scale,        // the StatefulSet has other replicas than seats
@@ -97,11 +97,11 @@ pub(super) const MOVING: &[Concern] = &[
     rest,         // servers are not ready, or the phase is over
 ];
 
-/// The concerns from then until the members have their own names.
-pub(super) const FINISHING: &[Concern] = &[
+/// The rules from then until the members have their own names.
+pub(super) const FINISHING: &[Rule] = &[
     fence,
     mend_names,
-    keep_homes,
+    keep_volumes,
     keep_running,
     seal_all,
     roll,
@@ -137,15 +137,15 @@ pub(super) fn end(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
 
 /// The usual rollout, but slow enough that clients always know the address of a server that runs.
 pub(super) fn paced_rollout(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    match rollout::concern(cluster, desired, observed) {
+    match rollout::rule(cluster, desired, observed) {
         Verdict::Do(step @ Step::Restart { id }) => after_dns(observed, Some(id), step),
         verdict => verdict,
     }
 }
 
-/// Records the StatefulSet. All later concerns rely on that.
-fn survey(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    match (&observed.seats.survey, cluster.take_over_record()) {
+/// Records the StatefulSet. All later rules rely on that.
+fn inspect(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match (&observed.seats.inspection, cluster.take_over_record()) {
         (Some(found), _) => take(SeatStep::Record(Box::new(found.clone()))),
         (None, Some(_)) => Verdict::Pass,
         (None, None) => {
@@ -218,7 +218,7 @@ fn give_back(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 }
 
 /// Creates members. One that has lost its volume begins again under the same id. A seal that fails holds up only the next seat.
-fn keep_homes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn keep_volumes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let (cx, role) = (Move::of(cluster, observed), Role::Voter);
     let home = |id: ServerId| match (cx.member(id), observed.seats.pods.get(&id)) {
         (Some(it), _) if it.retired || it.lost_its_volume() || it.waits_for_wrong_volume => {
@@ -242,9 +242,9 @@ fn keep_running(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Ve
         tls::certify,
         tls::shift,
         super::start,
-        rollout::cure,
+        rollout::restart_to_repair,
         super::grow_full,
-        super::growth::concern,
+        super::growth::rule,
     ];
     first_step(usual.iter().map(|it| it(cluster, desired, observed)))
 }
@@ -287,7 +287,7 @@ fn take_next(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 /// Rolls out changes of the manifest. The voters' budget counts no old server, and would refuse an eviction.
 fn roll(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let cx = Move::of(cluster, observed);
-    match rollout::concern(cluster, desired, observed) {
+    match rollout::rule(cluster, desired, observed) {
         Verdict::Do(step @ Step::Restart { id }) => {
             let restart = match cx.left {
                 0 => after_dns(observed, Some(id), step),

@@ -47,11 +47,11 @@ pub(super) fn unknown_field<'a>(
     known: impl Iterator<Item = &'a str>,
 ) -> Problem {
     let known: Vec<&str> = known.collect();
-    let cure = match nearest(field, known.iter().copied()) {
+    let fix = match nearest(field, known.iter().copied()) {
         Some(near) => format!("did you mean {near:?}?"),
         None => format!("known fields: {}", known.join(", ")),
     };
-    Problem::new(path, format!("unknown field; {cure}"))
+    Problem::new(path, format!("unknown field; {fix}"))
 }
 
 fn check_object(value: &Value, schema: &Value, path: &str, problems: &mut Vec<Problem>) {

@@ -15,9 +15,9 @@ use super::sync::shared_end;
 use crate::earlier;
 use crate::peer::cause::{DropCause, LeaveCause};
 use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason};
-use crate::peer::local::standing::NO_HISTORY;
+use crate::peer::local::history_state::NO_HISTORY;
 use crate::peer::local::{Context, Local};
-use crate::proto::dialect::{Dialect, Extension};
+use crate::proto::feature_level::{Extension, FeatureLevel};
 
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
@@ -120,8 +120,10 @@ impl Leader {
             .map(|l| (l.id, l.observer))
     }
 
-    pub(crate) fn dialects(&self) -> impl Iterator<Item = (LinkId, Dialect)> {
-        self.learners.iter().map(|(link, l)| (*link, l.dialect))
+    pub(crate) fn feature_levels(&self) -> impl Iterator<Item = (LinkId, FeatureLevel)> {
+        self.learners
+            .iter()
+            .map(|(link, l)| (*link, l.feature_level))
     }
 
     /// The server at the other end of a connection.
@@ -138,7 +140,7 @@ impl Leader {
     pub(crate) fn takes_late_syncs(&self, link: LinkId) -> bool {
         self.learners
             .get(&link)
-            .is_some_and(|l| l.dialect.has(Extension::ConfirmedAnswers))
+            .is_some_and(|l| l.feature_level.has(Extension::ConfirmedAnswers))
     }
 
     pub(crate) fn next_deadline(&self, now: Time, local: &Local) -> Time {
@@ -191,7 +193,7 @@ impl Leader {
     }
 
     /// This process was suspended for `ms`.
-    pub(crate) fn excuse(&mut self, now: Time, ms: u64, local: &Local) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, local: &Local) {
         // Do not extend the deadline once others have promised. A server that has lost its disk waits only this long
         // before it may promise again.
         if matches!(self.phase, Phase::Discovery) {
@@ -200,7 +202,7 @@ impl Leader {
         // Most ticks are a millisecond late, so this wait must not begin again.
         self.deserted_since = self.deserted_since.map(|since| since.after(ms));
         for learner in self.learners.values_mut() {
-            learner.excuse(now, ms, local);
+            learner.extend_deadlines(now, ms, local);
         }
         for at in self.unidentified.values_mut() {
             *at = at.after(ms);
@@ -234,7 +236,7 @@ impl Leader {
     /// Closes all connections at the end of the role.
     pub(crate) fn close(&self, cx: &mut Context<'_>, reason: Reason) {
         if reason == Reason::HandOver {
-            self.say_farewell(cx);
+            self.announce_stop(cx);
         }
         cx.effects.extend(
             self.unidentified
@@ -521,7 +523,7 @@ impl Leader {
             learner.note_config(cx.local.configs.committed());
             cx.effects.send(link, Packet::UpToDate);
             // Ask at once which clients it has kept.
-            if learner.dialect.has(Extension::Leases) {
+            if learner.feature_level.has(Extension::Leases) {
                 self.ping_some(cx, |other| other == link);
             }
         }

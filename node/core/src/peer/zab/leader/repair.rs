@@ -20,21 +20,21 @@ use crate::peer::cause::DropCause;
 use crate::peer::effect::{Digests, Effect, Leave, LinkId, Notice, Provenance};
 use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{Health, Packet};
 use crate::zxid::{ServerId, Time, Zxid};
 
 /// The comparisons and repairs under one leader.
 #[derive(Debug, Default)]
 pub(super) struct Repairs {
-    survey: Option<Survey>,
+    poll: Option<Poll>,
     /// When each server was told to start over, and the transaction after which it differed.
     ordered: BTreeMap<ServerId, (Time, Zxid)>,
 }
 
 /// The digests after one transaction.
 #[derive(Debug)]
-struct Survey {
+struct Poll {
     zxid: Zxid,
     /// Later answers say too little about who is still there.
     until: Time,
@@ -103,8 +103,8 @@ impl Leader {
             | Health::Agreed(..)
             | Health::Digest(..)
             | Health::Stopping => {
-                if let Some(survey) = &mut self.repairs.survey {
-                    survey.hear(link, health);
+                if let Some(poll) = &mut self.repairs.poll {
+                    poll.hear(link, health);
                 }
             }
         }
@@ -120,21 +120,21 @@ impl Leader {
         if digests.has_mismatch == Some(true) {
             self.ask_for_digests(cx);
         }
-        let Some(survey) = self.repairs.survey.as_mut().filter(|it| cx.now < it.until) else {
+        let Some(poll) = self.repairs.poll.as_mut().filter(|it| cx.now < it.until) else {
             return Ok(());
         };
-        let zxid = survey.zxid;
+        let zxid = poll.zxid;
         let has_disk = cx.local.history.is_durable_to(zxid) && !cx.local.disk_blocked;
         let noted = digests.noted.filter(|(at, _)| *at == zxid && has_disk);
-        survey.own.digest = noted.map(|(_, digest)| digest);
-        survey.own.provenance = digests.provenance;
+        poll.own.digest = noted.map(|(_, digest)| digest);
+        poll.own.provenance = digests.provenance;
         let Some(odd) = self
             .odd_one(cx.now, cx.local)
             .filter(|_| self.may_repair(cx.now, cx.local))
         else {
             return Ok(());
         };
-        self.repairs.survey = None;
+        self.repairs.poll = None;
         self.repairs.ordered.insert(odd, (cx.now, zxid));
         let Some((&link, _)) = self.learners.iter().find(|(_, l)| l.id == odd) else {
             // It hands nothing over: each further proposal would be checked against the wrong tree.
@@ -151,7 +151,7 @@ impl Leader {
     fn ask_for_digests(&mut self, cx: &mut Context<'_>) {
         let is_open = self
             .repairs
-            .survey
+            .poll
             .as_ref()
             .is_some_and(|it| cx.now < it.until);
         if is_open || !self.may_repair(cx.now, cx.local) {
@@ -159,7 +159,7 @@ impl Leader {
         }
         self.name_tie(cx);
         let zxid = cx.local.history.applied();
-        self.repairs.survey = Some(Survey {
+        self.repairs.poll = Some(Poll {
             zxid,
             until: cx.now.after(cx.local.timing.sync_ms()),
             own: Answer::default(),
@@ -176,7 +176,7 @@ impl Leader {
         }
     }
 
-    /// Logs who agrees with whom, if the last survey has found a difference and has ended without a repair.
+    /// Logs who agrees with whom, if the last digest poll has found a difference and has ended without a repair.
     fn name_tie(&self, cx: &mut Context<'_>) {
         let mut trees = self.trees(cx.now, cx.local);
         trees.sort_by_key(|it| it.id);
@@ -218,22 +218,22 @@ impl Leader {
             && local.configs.proposed().is_none()
             && self.repairs.ordered.iter().all(is_over)
             && self.learners.values().all(|l| {
-                l.dialect.has(Extension::Witnesses)
+                l.feature_level.has(Extension::Witnesses)
                     && (is_in_place(l) || !local.configs.is_voter(l.id))
             })
     }
 
-    /// The trees in the last survey whose servers are still there. This server's is the first.
+    /// The trees in the last digest poll whose servers are still there. This server's is the first.
     fn trees(&self, now: Time, local: &Local) -> Vec<Tree<'_>> {
-        let Some(survey) = &self.repairs.survey else {
+        let Some(poll) = &self.repairs.poll else {
             return Vec::new();
         };
         let own = Tree {
             id: local.my_id,
-            answer: &survey.own,
+            answer: &poll.own,
             carries_quorum: true,
         };
-        let others = survey.answers.iter().filter_map(|(link, answer)| {
+        let others = poll.answers.iter().filter_map(|(link, answer)| {
             let learner = self.learners.get(link)?;
             let is_heard = now < learner.silence.fresh_until(&local.timing);
             Some(Tree {
@@ -275,7 +275,7 @@ impl Leader {
     }
 }
 
-impl Survey {
+impl Poll {
     /// Takes a part of an answer. Each begins with [`Health::Copied`], so the rest of one to an earlier question counts for nothing.
     fn hear(&mut self, link: LinkId, part: Health) {
         match (part, self.answers.get_mut(&link)) {

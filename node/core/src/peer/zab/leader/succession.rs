@@ -1,12 +1,12 @@
 //! A leader that hands over to a voter of the superuser's choice.
 //!
-//! It resigns as always, but its farewell names the successor. The other voters then do not stand for election for a moment. No
+//! It resigns as always, but its handover notice names the successor. The other voters then do not stand for election for a moment. No
 //! rule for votes changes, so the successor wins only with a history that is as new as its voters'.
 
 use super::Leader;
 use crate::peer::effect::Leave;
 use crate::peer::local::{Context, Local};
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::zxid::{ServerId, Time};
 
@@ -47,7 +47,7 @@ impl Leader {
             return Err(format!("server {id} is behind"));
         }
         let mut rivals = self.followers().filter(|l| l.id != id);
-        match rivals.find(|l| !l.dialect.has(Extension::Successor)) {
+        match rivals.find(|l| !l.feature_level.has(Extension::Successor)) {
             Some(old) => Err(format!("voter {} must be upgraded first", old.id)),
             None => Ok(()),
         }
@@ -67,14 +67,14 @@ impl Leader {
     }
 
     /// Tells the learners that this leader steps down on purpose. A successor that has left meanwhile is not named.
-    pub(super) fn say_farewell(&self, cx: &mut Context<'_>) {
+    pub(super) fn announce_stop(&self, cx: &mut Context<'_>) {
         let follows = |id: &ServerId| self.followers().any(|l| l.id == *id);
         let successor = self.successor.filter(follows);
         cx.local.make_way_for(cx.now, successor);
         for (link, learner) in &self.learners {
-            if learner.dialect.has(Extension::Farewell) {
-                let named = successor.filter(|_| learner.dialect.has(Extension::Successor));
-                cx.effects.send(*link, Packet::Farewell(named));
+            if learner.feature_level.has(Extension::HandoverNotice) {
+                let named = successor.filter(|_| learner.feature_level.has(Extension::Successor));
+                cx.effects.send(*link, Packet::HandoverNotice(named));
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::Learner;
 use crate::peer::effect::{Digests, Effect, Leave, Notice};
 use crate::peer::local::Context;
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{Health, Packet};
 use crate::zxid::Zxid;
 
@@ -61,7 +61,7 @@ impl Learner {
     }
 
     fn has_judge(&self) -> bool {
-        self.is_broadcasting() && self.dialect.has(Extension::Witnesses)
+        self.is_broadcasting() && self.feature_level.has(Extension::Witnesses)
     }
 
     pub(super) fn health(&mut self, cx: &mut Context<'_>, health: Health) -> Result<(), Leave> {
@@ -90,7 +90,7 @@ impl Learner {
     }
 
     fn report(&self, cx: &mut Context<'_>, health: Health) {
-        if self.dialect.has(Extension::Health) && self.relay.is_none() {
+        if self.feature_level.has(Extension::Health) && self.relay.is_none() {
             self.send(Packet::Health(health), cx.effects);
         }
     }

@@ -27,7 +27,7 @@ use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, N
 use crate::peer::local::{Context, Local};
 use crate::peer::timing::Silence;
 use crate::proto::data::SessionTimeout;
-use crate::proto::dialect::{Dialect, Extension};
+use crate::proto::feature_level::{Extension, FeatureLevel};
 use crate::proto::quorum::{Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -103,7 +103,7 @@ pub(crate) struct Learner {
     /// transaction there, or because a standby must check it.
     ask_all: bool,
     /// The extensions that the leader has agreed to.
-    pub(crate) dialect: Dialect,
+    pub(crate) feature_level: FeatureLevel,
 }
 
 impl Learner {
@@ -140,7 +140,7 @@ impl Learner {
             needed: Zxid::ZERO,
             config: None,
             ask_all: false,
-            dialect: Dialect::APACHE,
+            feature_level: FeatureLevel::APACHE,
         }
     }
 
@@ -160,7 +160,7 @@ impl Learner {
         )
     }
 
-    /// True if the other side has answered the current call, and so has agreed to the dialect.
+    /// True if the other side has answered the current call, and so has agreed to the feature level.
     pub(crate) fn is_answered(&self) -> bool {
         !self.is_calling() && !matches!(self.state, State::AwaitingLeaderInfo { .. })
     }
@@ -180,7 +180,7 @@ impl Learner {
             // The leader's pings wait behind the snapshot.
             State::AwaitingSnapshot { .. } => self.silence.ends_after(timing.init_ms()),
             // It pings from the beginning. On a slow disk it may pause, and then it gets more time with each attempt.
-            _ if self.dialect.has(Extension::EarlyPings) => {
+            _ if self.feature_level.has(Extension::EarlyPings) => {
                 let ms = timing.doubled(timing.silence_min_ms, local.slow_attempts);
                 self.silence.ends_after(ms)
             }
@@ -208,11 +208,11 @@ impl Learner {
     }
 
     /// This process was suspended for `ms`.
-    pub(crate) fn excuse(&mut self, now: Time, ms: u64, local: &Local) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, local: &Local) {
         self.calls_until = self.calls_until.after(ms);
         self.answers_by = self.answers_by.after(ms);
-        self.silence.excuse(now, ms, &local.timing);
-        self.trickle.excuse(ms);
+        self.silence.extend_deadlines(now, ms, &local.timing);
+        self.trickle.extend_deadlines(ms);
         if let Some(stall) = &mut self.stall {
             stall.since = stall.since.after(ms);
         }
@@ -273,7 +273,7 @@ impl Learner {
             Packet::LeaderInfo { epoch, leader }
                 if matches!(self.state, State::AwaitingLeaderInfo { .. }) =>
             {
-                self.dialect = leader.dialect();
+                self.feature_level = leader.feature_level();
                 self.agree(cx, epoch)
             }
             Packet::Diff(end) if self.state == State::AwaitingSync => {
@@ -298,7 +298,7 @@ impl Learner {
                 Ok(())
             }
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
-            Packet::Farewell(successor) => {
+            Packet::HandoverNotice(successor) => {
                 cx.local.make_way_for(cx.now, successor);
                 let why = format!("leader {} hands over", self.leader);
                 Err(Leave::Look(LeaveCause::HandOver, why))
@@ -319,7 +319,7 @@ impl Learner {
         self.report_tree_limit(cx);
         // The ping is held back, and a truncation takes several flushes.
         if matches!(self.state, State::AwaitingTruncation { .. })
-            && self.dialect.has(Extension::Alive)
+            && self.feature_level.has(Extension::Alive)
         {
             self.send(Packet::Alive, cx.effects);
         }
@@ -342,7 +342,7 @@ impl Learner {
 
     /// Apache's leaders grant no leases, so each of their packets renews the lease on arrival.
     fn renew_lease(&mut self, cx: &mut Context<'_>, packet: &Packet) {
-        if !self.dialect.has(Extension::Leases) {
+        if !self.feature_level.has(Extension::Leases) {
             cx.local.leader_heard_at = cx.now;
         } else if let Packet::Ping { sessions, .. } = packet {
             let entries = sessions.as_deref().unwrap_or_default();
@@ -427,7 +427,7 @@ impl Learner {
         };
         let durable = || history.after(self.acked).take_while(|p| p.zxid <= flushed);
         let ack = |proposal: &Proposal| self.send(Packet::Ack(proposal.zxid), effects);
-        match self.dialect.has(Extension::CumulativeAcks) {
+        match self.feature_level.has(Extension::CumulativeAcks) {
             true => durable().last().into_iter().for_each(ack),
             false => durable().for_each(ack),
         }

@@ -13,7 +13,7 @@ use crate::peer::effect::Notice;
 use crate::peer::local::Context;
 use crate::proto::client::Request;
 use crate::proto::data::SessionTimeout;
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{ForwardedRequest, Packet};
 use crate::zxid::{SessionId, Time, Zxid};
 
@@ -46,7 +46,7 @@ impl Learner {
         self.ask(cx);
         let votes_from = cx.local.votes_from;
         let has_quorum = matches!(self.question, Question::Answered(at) if at >= votes_from);
-        if self.dialect.has(Extension::ConfirmedAnswers)
+        if self.feature_level.has(Extension::ConfirmedAnswers)
             || matches!(self.question, Question::Answered(_))
         {
             cx.local.is_restored |= cx.local.history.is_durable_to(self.needed);
@@ -65,7 +65,7 @@ impl Learner {
         let votes_from = cx.local.votes_from;
         let is_due = match self.question {
             Question::None => {
-                !self.dialect.has(Extension::ConfirmedAnswers) || cx.now >= votes_from
+                !self.feature_level.has(Extension::ConfirmedAnswers) || cx.now >= votes_from
             }
             Question::Asked(_) => false,
             Question::Answered(at) => at < votes_from && cx.now >= votes_from,
@@ -74,7 +74,7 @@ impl Learner {
             return;
         }
         self.question = Question::Asked(cx.now);
-        let packet = match self.dialect.has(Extension::ConfirmedAnswers) {
+        let packet = match self.feature_level.has(Extension::ConfirmedAnswers) {
             true => Packet::Revalidate(SessionTimeout {
                 session: NO_SESSION,
                 timeout_ms: 0,

@@ -5,11 +5,11 @@ use super::{Learner, State};
 use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Leave, LinkId, LogCommand, Notice, RoleInfo};
 use crate::peer::local::Context;
-use crate::peer::local::standing::NO_HISTORY;
+use crate::peer::local::history_state::NO_HISTORY;
 use crate::peer::zab::history::History;
 use crate::peer::zab::reconfig;
-use crate::proto::dialect::Extension;
 use crate::proto::election::PeerState;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
@@ -72,7 +72,7 @@ impl Learner {
         let link = self.link;
         let own = &cx.local.history;
         // Apache's snapshots are fuzzy: a parent may count a child that is missing.
-        let is_comparable = self.dialect.has(Extension::Headers) && own.last() != Zxid::ZERO;
+        let is_comparable = self.feature_level.has(Extension::Headers) && own.last() != Zxid::ZERO;
         let compare_after = is_comparable.then(|| own.after(own.applied()).cloned().collect());
         cx.effects.push(Effect::InstallSnapshot {
             link,
@@ -120,7 +120,7 @@ impl Learner {
     }
 
     pub(super) fn agree(&mut self, cx: &mut Context<'_>, epoch: Epoch) -> Result<(), Leave> {
-        if self.dialect.has(Extension::EarlyPings) {
+        if self.feature_level.has(Extension::EarlyPings) {
             self.silence.expect(cx.now, cx.local.timing.beat_ms());
         }
         if self.relay.is_some() && epoch < cx.local.accepted_epoch {
@@ -150,7 +150,7 @@ impl Learner {
         let counts = promised && cx.local.is_whole() || mutant!(EpochPromisedTwice);
         let last = cx.local.history.last();
         let is_compared =
-            self.dialect.has(Extension::Headers) && cx.local.history.txn_at(last).is_some();
+            self.feature_level.has(Extension::Headers) && cx.local.history.txn_at(last).is_some();
         self.ask_all |= cx.local.is_standby() && last != Zxid::ZERO && !is_compared;
         let last_zxid = match self.ask_all {
             true => NO_HISTORY,
@@ -161,7 +161,7 @@ impl Learner {
             Packet::AckEpoch {
                 last_zxid,
                 current_epoch: counts.then_some(cx.local.current_epoch),
-                last_txn: last_txn.filter(|_| self.dialect.has(Extension::Headers)),
+                last_txn: last_txn.filter(|_| self.feature_level.has(Extension::Headers)),
             },
             cx.effects,
         );
@@ -322,7 +322,7 @@ impl Learner {
         }));
         self.renew_lease(cx, &Packet::UpToDate);
         cx.effects.push(Notice::Serve {
-            records_moves: self.dialect.has(Extension::RecordedMoves),
+            records_moves: self.feature_level.has(Extension::RecordedMoves),
         });
         self.restore_vote(cx)
     }

@@ -18,8 +18,8 @@ use crate::limits::PROBE_BYTES;
 use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Leave, LinkId};
 use crate::peer::local::{Context, Local};
-use crate::proto::dialect::Extension;
 use crate::proto::election::{Notification, PeerState};
+use crate::proto::feature_level::Extension;
 use crate::zxid::{ServerId, Time};
 
 /// The probes that a voter must answer, one after the other. Together they are more than a traffic shaper lets through at once.
@@ -52,7 +52,7 @@ struct Probes {
 
 impl Trickle {
     /// This process was suspended for `ms`. That has made its lease old, and is not the leader's fault.
-    pub(super) fn excuse(&mut self, ms: u64) {
+    pub(super) fn extend_deadlines(&mut self, ms: u64) {
         for (at, _) in &mut self.traffic {
             *at = at.after(ms);
         }
@@ -68,7 +68,7 @@ impl Learner {
 
     /// Counts bytes from the leader, and begins the probes if they are due.
     pub(crate) fn arrived(&mut self, cx: &mut Context<'_>, link: LinkId, bytes: usize) {
-        let has_lease = self.is_broadcasting() && self.dialect.has(Extension::Leases);
+        let has_lease = self.is_broadcasting() && self.feature_level.has(Extension::Leases);
         if link != self.link || self.observer || !has_lease || mutant!(TrickleIsLife) {
             return;
         }
@@ -165,7 +165,7 @@ impl Learner {
             .last_beat()
             .after(cx.local.timing.silence_min_ms);
         let is_late = self.trickle.probes_at.is_some() || ping_due <= cx.now;
-        let pings = self.is_answered() && self.dialect.has(Extension::EarlyPings);
+        let pings = self.is_answered() && self.feature_level.has(Extension::EarlyPings);
         match has_left && pings && is_late {
             true => Err(Leave::Look(
                 LeaveCause::Slow,

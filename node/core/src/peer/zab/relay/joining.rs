@@ -3,12 +3,12 @@
 use super::{Observer, Relay, Sessions, Turns};
 use crate::peer::cause::DropCause;
 use crate::peer::effect::LinkId;
-use crate::peer::local::standing::NO_HISTORY;
+use crate::peer::local::history_state::NO_HISTORY;
 use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::peer::zab::snapshot_queue::SnapshotSlots;
 use crate::peer::zab::sync::{ends_differently, send_history, send_new_leader, shared_end};
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::zxid::{Epoch, Zxid};
 
@@ -55,7 +55,7 @@ impl Relay {
                 learner.activate(cx.now, &cx.local.timing);
                 cx.effects.send(link, Packet::UpToDate);
                 // Ask at once which clients it has kept.
-                if learner.dialect.has(Extension::Leases) {
+                if learner.feature_level.has(Extension::Leases) {
                     observer.ping(cx, link);
                 }
                 self.synchronize_waiting(cx);
@@ -82,11 +82,11 @@ impl Relay {
             LearnerState::AwaitingAckEpoch,
             (cx.now, silent_at),
         );
-        learner.dialect = info.dialect().min(self.dialect);
-        let (epoch, leader) = (cx.local.current_epoch, learner.dialect.answer());
+        learner.feature_level = info.feature_level().min(self.feature_level);
+        let (epoch, leader) = (cx.local.current_epoch, learner.feature_level.answer());
         cx.effects.send(link, Packet::LeaderInfo { epoch, leader });
-        let [reorders, copes] =
-            [self.dialect, learner.dialect].map(|it| it.has(Extension::ConfirmedAnswers));
+        let [reorders, copes] = [self.feature_level, learner.feature_level]
+            .map(|it| it.has(Extension::ConfirmedAnswers));
         let turns = (reorders && !copes).then(Turns::default);
         self.observers.insert(
             link,

@@ -20,7 +20,7 @@ use crate::peer::cause::DropCause;
 use crate::peer::effect::{Effect, Effects, Forward, LinkId};
 use crate::peer::local::{Context, Local};
 use crate::proto::data::SessionTimeout;
-use crate::proto::dialect::{Dialect, Extension};
+use crate::proto::feature_level::{Extension, FeatureLevel};
 use crate::proto::quorum::{Packet, Proposal};
 use crate::zxid::{ServerId, Time, Zxid};
 use requests::{Requests, Turns};
@@ -30,8 +30,8 @@ use sessions::Sessions;
 pub(crate) struct Relay {
     /// The follower's connection to the leader.
     upstream: LinkId,
-    /// Its dialect. Observers get no extension that the leader lacks.
-    dialect: Dialect,
+    /// Its feature level. Observers get no extension that the leader lacks.
+    feature_level: FeatureLevel,
     /// Connections that have not introduced themselves, each with its deadline to do so.
     unidentified: BTreeMap<LinkId, Time>,
     observers: BTreeMap<LinkId, Observer>,
@@ -49,10 +49,10 @@ struct Observer {
 }
 
 impl Relay {
-    pub(crate) fn new(upstream: LinkId, dialect: Dialect) -> Self {
+    pub(crate) fn new(upstream: LinkId, feature_level: FeatureLevel) -> Self {
         Self {
             upstream,
-            dialect,
+            feature_level,
             unidentified: BTreeMap::new(),
             observers: BTreeMap::new(),
             requests: Requests::default(),
@@ -77,10 +77,10 @@ impl Relay {
             .filter(|it| it.state == LearnerState::Active)
     }
 
-    pub(crate) fn dialects(&self) -> impl Iterator<Item = (LinkId, Dialect)> {
+    pub(crate) fn feature_levels(&self) -> impl Iterator<Item = (LinkId, FeatureLevel)> {
         self.observers
             .iter()
-            .map(|(link, it)| (*link, it.learner.dialect))
+            .map(|(link, it)| (*link, it.learner.feature_level))
     }
 
     pub(crate) fn link_up(&mut self, cx: &Context<'_>, link: LinkId) {
@@ -148,12 +148,12 @@ impl Relay {
                 leader,
             }),
             Packet::Ping { .. } => self.ping(cx),
-            Packet::Farewell(_) => {
+            Packet::HandoverNotice(_) => {
                 let ours = self
                     .observers
                     .iter()
-                    .filter(|(_, it)| it.learner.dialect.has(Extension::Farewell));
-                ours.for_each(|(link, _)| cx.effects.send(*link, Packet::Farewell(None)));
+                    .filter(|(_, it)| it.learner.feature_level.has(Extension::HandoverNotice));
+                ours.for_each(|(link, _)| cx.effects.send(*link, Packet::HandoverNotice(None)));
             }
             _ => {}
         }

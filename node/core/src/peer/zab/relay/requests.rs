@@ -7,13 +7,13 @@ use crate::peer::effect::{Effects, Forward, LinkId};
 use crate::peer::local::Context;
 use crate::proto::client::OpCode;
 use crate::proto::data::SessionTimeout;
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{Packet, Proposal};
 use crate::proto::txn::{Txn, TxnEntry};
 use crate::zxid::SessionId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Asker {
+enum Requester {
     Follower,
     Observer(LinkId),
 }
@@ -21,37 +21,37 @@ enum Asker {
 #[derive(Debug, Default)]
 pub(super) struct Requests {
     /// The syncs in flight. The leader answers them in order.
-    syncs: VecDeque<Asker>,
+    syncs: VecDeque<Requester>,
     /// The revalidations in flight. The leader answers those of one session in order.
-    revalidations: VecDeque<(SessionId, Asker)>,
+    revalidations: VecDeque<(SessionId, Requester)>,
     /// The server of each session's last handshake. If a client moves from observer 4 to observer 5, the leader cannot tell late
     /// writes of its old connection from those of the new one. So the relay drops them.
-    owners: BTreeMap<SessionId, Asker>,
+    owners: BTreeMap<SessionId, Requester>,
 }
 
 impl Requests {
     /// Notes a message on its way to the leader. Returns false for a write of a connection that its client has left.
-    fn note(&mut self, asker: Asker, forward: &Forward) -> bool {
+    fn note(&mut self, requester: Requester, forward: &Forward) -> bool {
         match forward {
             Forward::Revalidate(wanted) => {
-                self.revalidations.push_back((wanted.session, asker));
-                self.owners.insert(wanted.session, asker);
+                self.revalidations.push_back((wanted.session, requester));
+                self.owners.insert(wanted.session, requester);
             }
-            Forward::Request(it) if it.op == OpCode::Sync as i32 => self.syncs.push_back(asker),
+            Forward::Request(it) if it.op == OpCode::Sync as i32 => self.syncs.push_back(requester),
             Forward::Request(it) if it.op == OpCode::CreateSession as i32 => {
-                self.owners.entry(it.session).or_insert(asker);
+                self.owners.entry(it.session).or_insert(requester);
             }
             Forward::Request(it) => {
                 return self
                     .owners
                     .get(&it.session)
-                    .is_none_or(|owner| *owner == asker);
+                    .is_none_or(|owner| *owner == requester);
             }
         }
         true
     }
 
-    fn asker_of(&mut self, answer: &Packet) -> Option<Asker> {
+    fn requester_of(&mut self, answer: &Packet) -> Option<Requester> {
         match *answer {
             Packet::Sync => self.syncs.pop_front(),
             Packet::Revalidated { session, valid } => {
@@ -62,7 +62,9 @@ impl Requests {
                     .revalidations
                     .iter()
                     .position(|(asked, _)| *asked == session)?;
-                self.revalidations.remove(oldest).map(|(_, asker)| asker)
+                self.revalidations
+                    .remove(oldest)
+                    .map(|(_, requester)| requester)
             }
             _ => None,
         }
@@ -73,7 +75,10 @@ impl Relay {
     /// Sends the leader a message for one of the follower's own clients.
     pub(crate) fn ask_for_follower(&mut self, forward: Forward, effects: &mut Effects) {
         self.forward(
-            (Asker::Follower, self.dialect.has(Extension::RecordedMoves)),
+            (
+                Requester::Follower,
+                self.feature_level.has(Extension::RecordedMoves),
+            ),
             forward,
             effects,
         );
@@ -88,18 +93,18 @@ impl Relay {
             turns.waiting.push_back(forward);
             return self.take_turns(link, effects);
         }
-        let sees_moves = observer.learner.dialect.has(Extension::RecordedMoves);
-        self.forward((Asker::Observer(link), sees_moves), forward, effects);
+        let sees_moves = observer.learner.feature_level.has(Extension::RecordedMoves);
+        self.forward((Requester::Observer(link), sees_moves), forward, effects);
     }
 
     /// Only a server that `sees_moves` closes the old connection by itself. Any other would wait for a dropped write forever.
     fn forward(
         &mut self,
-        (asker, sees_moves): (Asker, bool),
+        (requester, sees_moves): (Requester, bool),
         forward: Forward,
         effects: &mut Effects,
     ) {
-        if self.requests.note(asker, &forward) || !sees_moves {
+        if self.requests.note(requester, &forward) || !sees_moves {
             effects.send(self.upstream, forward.into());
         }
     }
@@ -110,13 +115,13 @@ impl Relay {
             .get_mut(&link)
             .and_then(|it| it.turns.as_mut()?.next())
         {
-            self.forward((Asker::Observer(link), false), forward, effects);
+            self.forward((Requester::Observer(link), false), forward, effects);
         }
     }
 
     /// Passes a packet from the leader to the observer whose question it answers. Returns false if it is for the follower.
     pub(crate) fn takes_answer(&mut self, packet: &Packet, effects: &mut Effects) -> bool {
-        let Some(Asker::Observer(link)) = self.requests.asker_of(packet) else {
+        let Some(Requester::Observer(link)) = self.requests.requester_of(packet) else {
             return false;
         };
         if let Some(observer) = self.observers.get_mut(&link) {
@@ -162,7 +167,7 @@ impl Relay {
         if header.op == OpCode::CloseSession as i32 {
             self.requests.owners.remove(&session);
         } else if header.op == OpCode::CreateSession as i32
-            && let Some(&Asker::Observer(link)) = self.requests.owners.get(&session)
+            && let Some(&Requester::Observer(link)) = self.requests.owners.get(&session)
             && let Ok(Txn::CreateSession { timeout_ms }) =
                 TxnEntry::decode(proposal.data).map(|it| it.txn)
         {

@@ -9,7 +9,7 @@ use super::Relay;
 use crate::peer::effect::LinkId;
 use crate::peer::local::{Context, Local};
 use crate::proto::data::SessionTimeout;
-use crate::proto::dialect::Extension;
+use crate::proto::feature_level::Extension;
 use crate::zxid::{SessionId, Time};
 
 /// The sessions that one observer may still have. Empty if the leader grants no leases.
@@ -79,7 +79,7 @@ impl Relay {
     pub(super) fn hear(&mut self, now: Time, link: LinkId, heard: SessionTimeout) {
         self.heard.push(heard);
         if let Some(observer) = self.observers.get_mut(&link)
-            && self.dialect.has(Extension::Leases)
+            && self.feature_level.has(Extension::Leases)
         {
             observer.sessions.extend(
                 heard.session,

@@ -1,15 +1,15 @@
 //! The negotiation of all extensions of Apache's protocol between servers (docs/reference/protocol.md §4.13).
 //!
-//! A learner offers its latest dialect, and the leader answers with the latest one that both know. Both numbers stand in the
+//! A learner offers its latest feature level, and the leader answers with the latest one that both know. Both numbers stand in the
 //! field for the protocol's version, of which other servers only check that it is not too low. So nobody gets a byte that it does
-//! not expect. To add an extension, raise [`Dialect::LATEST`], name it in [`Extension`], and use it only behind [`Dialect::has`].
+//! not expect. To add an extension, raise [`FeatureLevel::LATEST`], name it in [`Extension`], and use it only behind [`FeatureLevel::has`].
 
 use super::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION};
 use crate::zxid::{ServerId, Zxid};
 
-/// A set of extensions. Each dialect contains all earlier ones.
+/// A set of extensions. Each feature level contains all earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Dialect(u8);
+pub struct FeatureLevel(u8);
 
 /// A departure from Apache's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,10 +29,10 @@ pub enum Extension {
     /// A learner that gets a snapshot drops its own log.
     SnapshotReplacesLog,
     /// A leader that steps down on purpose says so.
-    Farewell,
+    HandoverNotice,
     /// The leader takes ClickHouse's writes.
     ClickHouseWrites,
-    /// A farewell can name the next leader.
+    /// A handover notice can name the next leader.
     Successor,
     /// A server whose pings or answers are held up says that it is alive.
     Alive,
@@ -42,7 +42,7 @@ pub enum Extension {
     Witnesses,
 }
 
-impl Dialect {
+impl FeatureLevel {
     /// No extension.
     pub const APACHE: Self = Self(0);
     /// The oldest set of extensions.
@@ -50,7 +50,7 @@ impl Dialect {
     /// All extensions that this release knows.
     pub const LATEST: Self = Self(5);
 
-    /// True if both sides of a connection with this dialect know the extension.
+    /// True if both sides of a connection with this feature level know the extension.
     #[must_use]
     pub fn has(self, extension: Extension) -> bool {
         let since = match extension {
@@ -61,7 +61,7 @@ impl Dialect {
             | Extension::CumulativeAcks
             | Extension::Headers
             | Extension::SnapshotReplacesLog
-            | Extension::Farewell => 1,
+            | Extension::HandoverNotice => 1,
             Extension::ClickHouseWrites => 2,
             Extension::Successor => 3,
             Extension::Alive | Extension::Health => 4,
@@ -70,7 +70,7 @@ impl Dialect {
         self.0 >= since
     }
 
-    /// The answer by which a leader agrees to this dialect.
+    /// The answer by which a leader agrees to this feature level.
     #[must_use]
     pub fn answer(self) -> LeaderInfo {
         LeaderInfo {
@@ -79,7 +79,7 @@ impl Dialect {
         }
     }
 
-    /// The latest dialect that we share with a server that sends this version.
+    /// The latest feature level that we share with a server that sends this version.
     fn shared_with(protocol: i32) -> Self {
         let theirs = u8::try_from(protocol.saturating_sub(FIRST_VERSION));
         theirs.map_or(Self::APACHE, Self).min(Self::LATEST)
@@ -99,33 +99,33 @@ impl LearnerInfo {
     pub fn offer(id: ServerId, config_version: Zxid) -> Self {
         Self {
             id,
-            protocol: Dialect::LATEST.protocol(),
+            protocol: FeatureLevel::LATEST.protocol(),
             config_version,
             late_syncs: false,
             wants_master: false,
         }
     }
 
-    /// The dialect to speak with this learner.
+    /// The feature level to use with this learner.
     #[must_use]
-    pub fn dialect(&self) -> Dialect {
-        Dialect::shared_with(self.protocol)
+    pub fn feature_level(&self) -> FeatureLevel {
+        FeatureLevel::shared_with(self.protocol)
     }
 
     /// Our leader's answer.
     #[must_use]
     pub fn answer(&self) -> LeaderInfo {
-        self.dialect().answer()
+        self.feature_level().answer()
     }
 }
 
 impl LeaderInfo {
-    /// The dialect to speak with this leader.
+    /// The feature level to use with this leader.
     #[must_use]
-    pub fn dialect(&self) -> Dialect {
-        Dialect::shared_with(self.protocol)
+    pub fn feature_level(&self) -> FeatureLevel {
+        FeatureLevel::shared_with(self.protocol)
     }
 }
 
-/// Dialect N is sent as this plus N. It leaves Apache room for minor versions, and does not claim its next major one.
+/// Feature level N is sent as this plus N. It leaves Apache room for minor versions, and does not claim its next major one.
 const FIRST_VERSION: i32 = 0x1_7a00;

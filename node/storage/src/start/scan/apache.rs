@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use node_core::zxid::{Epoch, Zxid};
 
-use super::Survey;
+use super::Scan;
 use crate::disk::dirs;
 use crate::disk::files::Dir;
 use crate::log::log_file::{LogFileReader, Next};
@@ -55,24 +55,24 @@ pub(in crate::start) fn allow_removals(
 /// Returns the zxid after which Apache's server has written to the log without joining a leader: its files record no
 /// flushes. If damage leaves a doubt and there are `others`, fails, so that they repair this server.
 pub(in crate::start) fn find_standalone_writes(
-    survey: &Survey<'_>,
+    scan: &Scan<'_>,
     known: Known,
     others: bool,
 ) -> Result<Option<Zxid>, StorageError> {
-    let files = &survey.log.files;
+    let files = &scan.log.files;
     // The file that holds the mark counts, too: Apache's server may have written it in place of a lost one.
     let marked = files.iter().rposition(|file| file.zxid <= known.flushed);
     // If that file was ours, one of Apache's must end before the mark.
     let allowed = Zxid(known.flushed.0 - i64::from(known.is_file_ours));
     for file in &files[marked.unwrap_or(0)..] {
-        let reader = match read_beyond(survey.log.dir, &file.path, allowed) {
+        let reader = match read_beyond(scan.log.dir, &file.path, allowed) {
             Ok(Some(reader)) => reader,
             Ok(None) => continue,
             // The replay did not need this file.
             Err(error) if error.is_damage() && file.zxid <= known.flushed => continue,
             Err(error) => return Err(error),
         };
-        let is_sure = file.zxid > known.flushed && survey.epochs.was_saved_by_us();
+        let is_sure = file.zxid > known.flushed && scan.epochs.was_saved_by_us();
         if others && !is_sure {
             let what = "an Apache server has written this file, perhaps without a leader";
             return Err(reader.damaged(0, what));
@@ -85,17 +85,17 @@ pub(in crate::start) fn find_standalone_writes(
 /// Fails if our epochs are all that is left of a member. If its files are removed while it runs, its next election writes them
 /// again. Apache's server does not miss the rest: it begins a standalone history, which now ends with `last`.
 pub(in crate::start) fn check_epochs(
-    survey: &Survey<'_>,
+    scan: &Scan<'_>,
     last: Zxid,
     current: Epoch,
 ) -> Result<(), StorageError> {
     let is_ahead = last.epoch() == Epoch(0) && current > Epoch(0);
     // A person who moves the log may leave the marks behind, but not this note.
-    if is_ahead && survey.epochs.was_saved_by_us() && survey.snap.place.is_none() {
+    if is_ahead && scan.epochs.was_saved_by_us() && scan.snap.place.is_none() {
         let what = format!(
             "currentEpoch is {current}, but the data has nothing of an ensemble. If it is the data to keep, use it without acceptedEpoch and currentEpoch"
         );
-        return Err(epoch::mismatch(survey.snap.dir, what));
+        return Err(epoch::mismatch(scan.snap.dir, what));
     }
     Ok(())
 }
@@ -113,18 +113,18 @@ fn read_beyond(dir: &Dir, path: &Path, zxid: Zxid) -> Result<Option<LogFileReade
 /// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To finish it would remove what
 /// that server has acknowledged.
 pub(in crate::start) fn check_install(
-    survey: &Survey<'_>,
+    scan: &Scan<'_>,
     known: Known,
     zxid: Zxid,
 ) -> Result<(), StorageError> {
-    let dir = survey.snap.dir;
+    let dir = scan.snap.dir;
     // A power failure alone can leave `currentEpoch` empty. Then the log must tell.
-    let is_unknown = !survey.epochs.was_saved_by_us();
+    let is_unknown = !scan.epochs.was_saved_by_us();
     // A standalone server leaves the epochs alone. It needs a snapshot, and those are removed before any log file.
-    let is_log_untouched = known.is_file_ours && !survey.snap.files.is_empty();
-    if survey.epochs.has_apache_joined()
-        || (is_unknown && has_logged_beyond(survey.log.dir, zxid)?)
-        || (is_log_untouched && has_logged_last(survey.log.dir)?)
+    let is_log_untouched = known.is_file_ours && !scan.snap.files.is_empty();
+    if scan.epochs.has_apache_joined()
+        || (is_unknown && has_logged_beyond(scan.log.dir, zxid)?)
+        || (is_log_untouched && has_logged_last(scan.log.dir)?)
     {
         return Err(StorageError::SnapshotInvalid {
             path: snapshot::new_path(dir, zxid),
@@ -169,15 +169,15 @@ fn has_logged_last(dir: &Dir) -> Result<bool, StorageError> {
 /// Fails if a snapshot that could not be loaded may have come from a leader. Apache's server keeps the older files then,
 /// and nothing shows the gap if it ends with an epoch. The log was replayed from the snapshot of `from` up to `last`.
 pub(in crate::start) fn check_skipped(
-    survey: &Survey<'_>,
+    scan: &Scan<'_>,
     from: Zxid,
     last: Zxid,
     current: Epoch,
 ) -> Result<(), StorageError> {
-    let dir = survey.snap.dir;
-    for file in &survey.snap.files {
+    let dir = scan.snap.dir;
+    for file in &scan.snap.files {
         let lost = file.zxid;
-        if lost <= from || recovery::logged(survey.log.dir, lost)?.is_some() {
+        if lost <= from || recovery::logged(scan.log.dir, lost)?.is_some() {
             continue;
         }
         // A crash leaves half a snapshot. It may be named after the beginning of an epoch, or be ahead of the log.

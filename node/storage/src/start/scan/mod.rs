@@ -1,6 +1,6 @@
 //! Reads the names and the small files of both directories into one value. It changes nothing.
 //!
-//! [`Survey::read`] is quick, and the other methods say what the notes mean together. [`history`] is the slow half.
+//! [`Scan::read`] is quick, and the other methods say what the notes mean together. [`history`] is the slow half.
 
 pub(super) mod apache;
 pub(super) mod history;
@@ -23,7 +23,7 @@ use crate::{StorageError, snapshot};
 const WRITES_OF_A_RUN: u64 = 1 << 44;
 
 /// Both directories as they were found.
-pub(super) struct Survey<'a> {
+pub(super) struct Scan<'a> {
     pub(super) dirs: &'a DataDirs,
     /// False if `snap` and `log` are one directory.
     pub(super) are_apart: bool,
@@ -54,7 +54,7 @@ pub(super) struct Side<'a> {
     pub(super) aside: Option<u64>,
 }
 
-impl<'a> Survey<'a> {
+impl<'a> Scan<'a> {
     pub(super) fn read(dirs: &'a DataDirs) -> Result<Self, StorageError> {
         let snap = Side::read(dirs.snap_dir(), dirs::snapshot_files(dirs.snap_dir())?)?;
         let epochs = epoch::Found::read(snap.dir)?;

@@ -1,4 +1,4 @@
-//! The slow half of a survey: loads snapshot and log, and compares them with the notes. It changes nothing.
+//! The slow half of a scan: loads snapshot and log, and compares them with the notes. It changes nothing.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -9,7 +9,7 @@ use node_core::replica::Replica;
 use node_core::replica::tree::{DataTree, TreeOptions};
 use node_core::zxid::Zxid;
 
-use super::Survey;
+use super::Scan;
 use super::apache::{self, Truncation};
 use crate::disk::dirs::DataDirs;
 use crate::notes::marks::{self, Known};
@@ -72,52 +72,52 @@ impl Recovered {
 
 impl History {
     pub(in crate::start) fn read(
-        survey: &Survey<'_>,
+        scan: &Scan<'_>,
         options: &StoreOptions,
     ) -> Result<Self, StorageError> {
-        let mut known = survey.known().unwrap_or_default();
+        let mut known = scan.known().unwrap_or_default();
         // The only voter begins a new list of ends.
-        known.has_ends &= survey.log.has(log_ends::FILE) || survey.is_relied_on(options);
-        if let Err(lost) = log_ends::check_list(survey.log.dir, known) {
-            return Self::read_without_ends(survey, known, options, lost);
+        known.has_ends &= scan.log.has(log_ends::FILE) || scan.is_relied_on(options);
+        if let Err(lost) = log_ends::check_list(scan.log.dir, known) {
+            return Self::read_without_ends(scan, known, options, lost);
         }
-        if survey.is_apaches() {
+        if scan.is_apaches() {
             let mut left = known;
-            return match apache::allow_removals(survey.log.dir, &mut left)? {
+            return match apache::allow_removals(scan.log.dir, &mut left)? {
                 Some(truncation) => Ok(Self::TruncatedByApache(truncation)),
-                None => load(survey, left, options).map(|_| Self::LeftByApache(known)),
+                None => load(scan, left, options).map(|_| Self::LeftByApache(known)),
             };
         }
-        survey.check_notes(options)?;
+        scan.check_notes(options)?;
         if let Some(zxid) = known.installing {
-            apache::check_install(survey, known, zxid)?;
-            snapshot::check_new(survey.snap.dir, zxid, &mut Loader::new(options.tree))?;
+            apache::check_install(scan, known, zxid)?;
+            snapshot::check_new(scan.snap.dir, zxid, &mut Loader::new(options.tree))?;
             // The installation rewrites this list, and must not be the first to find it damaged.
-            log_ends::read(survey.log.dir)?;
+            log_ends::read(scan.log.dir)?;
             return Ok(Self::Installing(known, zxid));
         }
-        compare(survey, known, load(survey, known, options)?, options)
+        compare(scan, known, load(scan, known, options)?, options)
     }
 
     /// The list of ends is `lost`. Within one epoch, a missing transaction leaves a gap in the zxids. So if snapshot and log end
     /// in the same epoch, the list has nothing to add, and the history begins with that snapshot from now on.
     fn read_without_ends(
-        survey: &Survey<'_>,
+        scan: &Scan<'_>,
         mut known: Known,
         options: &StoreOptions,
         lost: StorageError,
     ) -> Result<Self, StorageError> {
-        let is_plain = !survey.is_apaches() && known.installing.is_none();
+        let is_plain = !scan.is_apaches() && known.installing.is_none();
         if !is_plain || !matches!(lost, StorageError::NoteLost { .. }) {
             return Err(lost);
         }
-        survey.check_notes(options)?;
-        let recovered = load(survey, known, options)?;
+        scan.check_notes(options)?;
+        let recovered = load(scan, known, options)?;
         if recovered.from.epoch() != recovered.replica.last_zxid().epoch() {
             return Err(lost);
         }
         (known.has_ends, known.base) = (false, recovered.from);
-        compare(survey, known, recovered, options)
+        compare(scan, known, recovered, options)
     }
 }
 
@@ -128,23 +128,19 @@ pub fn recover(
     known: Option<Known>,
     options: &StoreOptions,
 ) -> Result<Recovered, StorageError> {
-    let (survey, path) = (Survey::read(dirs)?, dirs.log_dir().join(marks::FILE));
-    let known = known.or(marks::known(dirs.log_dir(), survey.marks)?);
+    let (scan, path) = (Scan::read(dirs)?, dirs.log_dir().join(marks::FILE));
+    let known = known.or(marks::known(dirs.log_dir(), scan.marks)?);
     let known = known.ok_or(StorageError::NoteLost { path })?;
     log_ends::check_list(dirs.log_dir(), known)?;
-    load(&survey, known, options)
+    load(&scan, known, options)
 }
 
 /// Builds the tree. Fails if it lacks anything that the marks or the list of ends know of.
-fn load(
-    survey: &Survey<'_>,
-    known: Known,
-    options: &StoreOptions,
-) -> Result<Recovered, StorageError> {
-    let (log, flushed, began) = (survey.log.dir, known.flushed, Instant::now());
-    let [snap_dir, log_dir] = [survey.snap.dir, log].map(|dir| dir.path().to_owned());
+fn load(scan: &Scan<'_>, known: Known, options: &StoreOptions) -> Result<Recovered, StorageError> {
+    let (log, flushed, began) = (scan.log.dir, known.flushed, Instant::now());
+    let [snap_dir, log_dir] = [scan.snap.dir, log].map(|dir| dir.path().to_owned());
     let (_load, fresh) = (huge_pages::Load::begin(), || Loader::new(options.tree));
-    let start = recovery::load(survey.dirs, options.trust_empty_snapshot, fresh)?;
+    let start = recovery::load(scan.dirs, options.trust_empty_snapshot, fresh)?;
     let from = start.zxid();
     // A running server has no snapshot while it waits for its first history.
     if matches!(start, Start::Empty) && flushed.max(known.base) > Zxid::ZERO {
@@ -185,7 +181,7 @@ fn load(
     }
     // A snapshot cannot stand in for the newest log file: after a power failure the marks may be behind, so only that file
     // tells where it ended. It may also hold the reconfiguration that gave the others their votes.
-    let may_have_others = survey.is_relied_on(options) || options.trust_empty == Some(false);
+    let may_have_others = scan.is_relied_on(options) || options.trust_empty == Some(false);
     if may_have_others && replayed.count == 0 && recent.is_empty() {
         let listed = log_ends::read(log)?.pop().map(|end| end.last);
         let last = known.base.max(listed.unwrap_or_default());
@@ -215,37 +211,37 @@ fn restore(loaded: Loaded<Loader>) -> Result<Replica, StorageError> {
 
 /// Compares what was loaded with the epochs, and works out the next marks.
 fn compare(
-    survey: &Survey<'_>,
+    scan: &Scan<'_>,
     mut known: Known,
     recovered: Recovered,
     options: &StoreOptions,
 ) -> Result<History, StorageError> {
     let (from, last) = (recovered.from, recovered.replica.last_zxid());
     // If all files are removed while a server runs, its next election writes the epochs again. They are no history.
-    if last == Zxid::ZERO && survey.snap.files.is_empty() {
-        let dir = survey.snap.dir.path().to_owned();
+    if last == Zxid::ZERO && scan.snap.files.is_empty() {
+        let dir = scan.snap.dir.path().to_owned();
         return Err(StorageError::HistoryLost { dir });
     }
-    let saved = survey.known().map(Known::epochs);
-    let epochs = survey.epochs.resolve(last, saved)?;
+    let saved = scan.known().map(Known::epochs);
+    let epochs = scan.epochs.resolve(last, saved)?;
     if saved.is_none() {
-        apache::check_epochs(survey, last, epochs.current)?;
+        apache::check_epochs(scan, last, epochs.current)?;
     }
     // Apache may name a snapshot after the beginning of an epoch, which is not a transaction.
     let is_ahead_of_log = recovered.recent.is_empty()
         && last.counter() != 0
-        && recovery::logged(survey.log.dir, last)?.is_none();
+        && recovery::logged(scan.log.dir, last)?.is_none();
     // Without marks of the last epoch, nothing tells if the log connects an older snapshot with this one.
     let is_unmarked = saved.is_none_or(|saved| saved.current < last.epoch());
     if is_unmarked {
-        apache::check_skipped(survey, from, last, saved.unwrap_or(epochs).current)?;
+        apache::check_skipped(scan, from, last, saved.unwrap_or(epochs).current)?;
     }
     if is_ahead_of_log || is_unmarked {
         known.base = from;
     }
-    if !known.records_flushes || survey.epochs.has_apache_joined() {
+    if !known.records_flushes || scan.epochs.has_apache_joined() {
         known.allow_any_file();
-    } else if let Some(since) = apache::find_standalone_writes(survey, known, options.others)? {
+    } else if let Some(since) = apache::find_standalone_writes(scan, known, options.others)? {
         known.allow_any_file();
         return Ok(History::ExtendedByApache(known, since));
     }
@@ -254,9 +250,9 @@ fn compare(
     let (current, flushed) = (known.current, known.flushed);
     let is_final = known.records_flushes && known.accepted == current;
     let has_grown = last > flushed.max(from) && last.epoch() < current;
-    if is_final && has_grown && survey.epochs.was_saved_by_us() && survey.is_relied_on(options) {
+    if is_final && has_grown && scan.epochs.was_saved_by_us() && scan.is_relied_on(options) {
         let what = format!("epoch {current} began after {flushed}, but the log ends with {last}");
-        return Err(epoch::mismatch(survey.snap.dir, what));
+        return Err(epoch::mismatch(scan.snap.dir, what));
     }
     (known.accepted, known.current) = (epochs.accepted, epochs.current);
     let end = last.max(epochs.current.start());

@@ -1,12 +1,12 @@
-//! The trial of a new template: one pod must stay ready with it for a while before the next one gets it. A container that restarts
+//! The canary period of a new template: one pod must stay ready with it for a while before the next one gets it. A container that restarts
 //! stops the rollout, also later on.
 //!
-//! A plain restart has no trial, unless its pods come back with other containers, which a webhook has added.
+//! A plain restart has no canary period, unless its pods come back with other containers, which a webhook has added.
 
 use super::safety::Unsafe;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Role, ServerId};
-use crate::observed::{Member, Observed, Trial};
+use crate::observed::{Canary, Member, Observed};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::working::Working;
@@ -55,16 +55,18 @@ pub(super) fn is_under_way(desired: &Desired, observed: &Observed, next: &Member
 
 fn verdict(desired: &Desired, observed: &Observed, next: &Member) -> Result<(), Unsafe> {
     let mut open = None;
-    for (other, member) in on_trial(desired, observed, next) {
-        match &member.pod.trial {
-            Trial::Failed(container) => return Err(Unsafe::TrialFailed(other, container.clone())),
+    for (other, member) in on_canary(desired, observed, next) {
+        match &member.pod.canary {
+            Canary::Failed(container) => {
+                return Err(Unsafe::CanaryFailed(other, container.clone()));
+            }
             // The rules for restarts cover a pod that is not ready.
-            Trial::Open if member.pod.ready == Some(true) => open = Some(other),
-            Trial::Open | Trial::Passed => {}
+            Canary::Open if member.pod.ready == Some(true) => open = Some(other),
+            Canary::Open | Canary::Passed => {}
         }
     }
     let open = open.filter(|_| !has_passed(desired, observed, next));
-    open.map_or(Ok(()), |other| Err(Unsafe::OnTrial(other)))
+    open.map_or(Ok(()), |other| Err(Unsafe::OnCanary(other)))
 }
 
 /// True if a member's next pod would have a new template with which no pod has passed yet.
@@ -79,11 +81,11 @@ fn lacks_proof(desired: &Desired, observed: &Observed, next: &Member) -> bool {
 
 /// An observer speaks for the voters only if they have the same template.
 fn has_passed(desired: &Desired, observed: &Observed, next: &Member) -> bool {
-    on_trial(desired, observed, next)
-        .any(|(_, it)| it.pod.trial == Trial::Passed && has_template_of(desired, it, next))
+    on_canary(desired, observed, next)
+        .any(|(_, it)| it.pod.canary == Canary::Passed && has_template_of(desired, it, next))
 }
 
-fn on_trial<'a>(
+fn on_canary<'a>(
     desired: &Desired,
     observed: &'a Observed,
     next: &Member,

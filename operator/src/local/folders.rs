@@ -111,13 +111,13 @@ impl Dir {
         self.path.join(STATUS_FILE)
     }
 
-    pub(super) fn member(&self, id: ServerId) -> Home {
-        Home {
+    pub(super) fn member(&self, id: ServerId) -> MemberDir {
+        MemberDir {
             path: self.path.join(format!("member-{id}")),
         }
     }
 
-    /// The members that have a home.
+    /// The members that have a volume.
     pub(super) fn members(&self) -> Result<Vec<(ServerId, MemberRecord)>, BackendError> {
         let entries = fs::read_dir(&self.path)
             .map_err(BackendError::io(format!("reading {}", self.path.display())))?;
@@ -155,11 +155,11 @@ impl Dir {
 
 /// One member's folder.
 #[derive(Clone, Debug)]
-pub(super) struct Home {
+pub(super) struct MemberDir {
     path: PathBuf,
 }
 
-impl Home {
+impl MemberDir {
     /// Creates the folder, `myid` and, last, the record: a folder without a record is no member.
     pub(super) fn create(&self, id: ServerId, record: &MemberRecord) -> Result<(), BackendError> {
         let data = self.data_dir();

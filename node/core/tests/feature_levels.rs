@@ -5,8 +5,8 @@ use node_core::member::Event;
 use node_core::peer::Recovered;
 use node_core::peer::effect::Input;
 use node_core::proto::client::ConnectRequest;
-use node_core::proto::dialect::Dialect;
 use node_core::proto::election::{Notification, PeerState};
+use node_core::proto::feature_level::FeatureLevel;
 use node_core::proto::quorum::{LearnerInfo, Packet, Proposal, decode_packet};
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::replica::Replica;
@@ -109,23 +109,29 @@ fn a_leader_uses_only_the_extensions_that_an_earlier_release_has_shown() {
         };
         assert_eq!(answer, wanted, "{release}");
         leader.input(Input::Resign);
-        assert_eq!(leader.sent.contains(&Packet::Farewell(None)), has_shown);
+        assert_eq!(
+            leader.sent.contains(&Packet::HandoverNotice(None)),
+            has_shown
+        );
     }
 }
 
 #[test]
-fn both_sides_agree_on_the_latest_dialect_that_both_know() {
+fn both_sides_agree_on_the_latest_feature_level_that_both_know() {
     let ours = LearnerInfo::offer(ServerId(2), Zxid::ZERO);
-    for (protocol, dialect) in [
-        (ours.protocol, Dialect::LATEST),
-        (ours.protocol + 1, Dialect::LATEST),
-        (0x1_0000, Dialect::APACHE),
-        (0x1_0001, Dialect::APACHE),
-        (0x2_0000, Dialect::APACHE),
-        (i32::MIN, Dialect::APACHE),
+    for (protocol, feature_level) in [
+        (ours.protocol, FeatureLevel::LATEST),
+        (ours.protocol + 1, FeatureLevel::LATEST),
+        (0x1_0000, FeatureLevel::APACHE),
+        (0x1_0001, FeatureLevel::APACHE),
+        (0x2_0000, FeatureLevel::APACHE),
+        (i32::MIN, FeatureLevel::APACHE),
     ] {
         let offer = LearnerInfo { protocol, ..ours };
-        assert_eq!([offer.dialect(), offer.answer().dialect()], [dialect; 2]);
+        assert_eq!(
+            [offer.feature_level(), offer.answer().feature_level()],
+            [feature_level; 2]
+        );
         assert!(offer.answer().protocol <= ours.protocol);
     }
 }

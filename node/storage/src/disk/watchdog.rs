@@ -11,14 +11,14 @@ use parking_lot::Mutex;
 
 /// Shows other threads whether the work of one thread gets on.
 #[derive(Clone, Debug, Default)]
-pub struct Pulse(Arc<Mutex<Option<Instant>>>);
+pub struct Watchdog(Arc<Mutex<Option<Instant>>>);
 
 thread_local! {
     /// By thread, because the flushes of a snapshot may go to another disk than those of the log.
-    static WATCHED: RefCell<Option<Pulse>> = const { RefCell::new(None) };
+    static WATCHED: RefCell<Option<Watchdog>> = const { RefCell::new(None) };
 }
 
-impl Pulse {
+impl Watchdog {
     /// Runs `work`. Its start and each of its flushes are a beat.
     pub fn during<T>(&self, work: impl FnOnce() -> T) -> T {
         WATCHED.set(Some(self.clone()));
@@ -31,15 +31,15 @@ impl Pulse {
 
     /// When the work counts as stuck without another beat. `None` if there is no work.
     #[must_use]
-    pub fn stuck_at(&self, patience: Duration) -> Option<Instant> {
-        self.0.lock().map(|last| last + patience)
+    pub fn stuck_at(&self, time_limit: Duration) -> Option<Instant> {
+        self.0.lock().map(|last| last + time_limit)
     }
 }
 
 /// Notes that a flush of this thread has ended.
 pub(crate) fn beat() {
-    WATCHED.with_borrow(|pulse| {
-        if let Some(Pulse(last)) = pulse {
+    WATCHED.with_borrow(|watchdog| {
+        if let Some(Watchdog(last)) = watchdog {
             *last.lock() = Some(Instant::now());
         }
     });
@@ -51,10 +51,10 @@ mod tests {
 
     #[test]
     fn only_the_flushes_of_the_watched_thread_are_beats() {
-        let (pulse, dir) = (Pulse::default(), tempfile::tempdir().unwrap());
+        let (watchdog, dir) = (Watchdog::default(), tempfile::tempdir().unwrap());
         let flush = || crate::sync_dir(dir.path()).unwrap();
-        let last = || pulse.stuck_at(Duration::ZERO);
-        pulse.during(|| {
+        let last = || watchdog.stuck_at(Duration::ZERO);
+        watchdog.during(|| {
             let start = last();
             std::thread::scope(|scope| drop(scope.spawn(flush)));
             assert!(start.is_some() && last() == start);

@@ -20,7 +20,7 @@ use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
 /// The state of a server's own history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Standing {
+pub enum HistoryState {
     /// It has everything that it ever acknowledged. Only then does it vote.
     #[default]
     Whole,
@@ -44,7 +44,7 @@ pub struct Recovered {
     /// The last configuration in the history. It may not be committed.
     pub last_seen_config: Option<QuorumConfig>,
     /// Tells if this history is complete.
-    pub standing: Standing,
+    pub history_state: HistoryState,
 }
 
 /// The news in a vote about its sender's history.
@@ -75,7 +75,7 @@ pub(crate) const NO_HISTORY: Zxid = Zxid(-1);
 impl Local {
     /// True if the history is complete, so that this server may vote.
     pub(crate) fn is_whole(&self) -> bool {
-        self.standing == Standing::Whole
+        self.history_state == HistoryState::Whole
     }
 
     /// True if another voter has said on its current connection that it has lost its disk. An observer that is about to get a vote
@@ -205,13 +205,13 @@ impl Local {
 
     /// The vote it sends in an election while it must not vote.
     pub(crate) fn vote_while_barred(&self) -> Vote {
-        match self.standing {
-            Standing::Empty => Vote {
+        match self.history_state {
+            HistoryState::Empty => Vote {
                 peer_epoch: Epoch(0),
                 zxid: NO_HISTORY,
                 leader: self.my_id,
             },
-            Standing::Lost | Standing::Whole => Vote::NONE,
+            HistoryState::Lost | HistoryState::Whole => Vote::NONE,
         }
     }
 
@@ -244,7 +244,7 @@ impl Local {
     /// Lets this server vote if no voter has any history: then it is a new one.
     pub(crate) fn begin_if_all_are_empty(&mut self, effects: &mut Effects) {
         let has_none = |id: &ServerId| *id == self.my_id || self.known_empty.contains(id);
-        if self.standing == Standing::Empty && self.configs.voters().iter().all(has_none) {
+        if self.history_state == HistoryState::Empty && self.configs.voters().iter().all(has_none) {
             self.mark_whole(effects);
         }
     }
@@ -282,7 +282,7 @@ impl Local {
     }
 
     pub(crate) fn mark_whole(&mut self, effects: &mut Effects) {
-        self.standing = Standing::Whole;
+        self.history_state = HistoryState::Whole;
         if self.keeps_disk {
             effects.push(Effect::HistoryWhole);
         }
@@ -318,7 +318,7 @@ impl Local {
         if now < since.after(2 * self.timing.init_ms()) || !self.configs.is_quorum(follows) {
             return false;
         }
-        self.standing = Standing::Lost;
+        self.history_state = HistoryState::Lost;
         // An earlier repair must not give the vote back.
         self.is_restored = false;
         let (theirs, ours) = (leader.peer_epoch, self.current_epoch);
@@ -338,15 +338,15 @@ impl Local {
         if self.is_whole() || !others.remove(&self.my_id) {
             return;
         }
-        let why = match self.standing {
-            Standing::Empty => {
+        let why = match self.history_state {
+            HistoryState::Empty => {
                 let unknown: BTreeSet<ServerId> = &others - &self.known_empty;
                 format!(
                     "this server has no history and may have lost it: it takes part without a vote until a leader has sent it everything, or until voters {} report that they have none either",
                     ids(&unknown)
                 )
             }
-            Standing::Lost | Standing::Whole => format!(
+            HistoryState::Lost | HistoryState::Whole => format!(
                 "the history of this server is damaged: it takes part without a vote until a leader has sent it everything. Until then, the other voters ({}) must elect a leader by themselves",
                 ids(&others)
             ),

@@ -15,6 +15,7 @@ use node_core::proto::client::OpCode;
 use node_core::proto::data::Id;
 use node_core::replica::{Replica, ahead, cost};
 
+use super::frame::{Frame, LENGTH_BYTES};
 use super::{Pause, Task};
 use crate::clients::unanswered::Unanswered;
 use crate::net::request::caller;
@@ -34,11 +35,11 @@ impl Task {
                 false => Pause::Outbox,
             });
         }
-        let frame = &self.input[..12 + self.body_len()];
+        let frame = self.frame();
         let caller = caller(&self.connection, ids);
         let cost = op
-            .filter(|_| frame.len() < limits::LARGE_REQUEST_BYTES)
-            .and_then(|op| cost::of_read(replica, &caller, op, &frame[12..], unanswered.growth()))
+            .filter(|_| frame.bytes().len() < limits::LARGE_REQUEST_BYTES)
+            .and_then(|op| cost::of_read(replica, &caller, op, frame.body(), unanswered.growth()))
             .filter(|cost| unanswered.has_room_for_read(*cost))
             .filter(|cost| {
                 self.shared
@@ -46,7 +47,7 @@ impl Task {
                     .admit_read(*cost, self.room_for_reads())
             })
             .ok_or(Pause::Outbox)?;
-        unanswered.read(frame, cost);
+        unanswered.read(frame.bytes(), cost);
         self.skip_frame();
         Ok(cost)
     }
@@ -55,15 +56,11 @@ impl Task {
     fn sees_write(&mut self) -> bool {
         loop {
             let rest = &self.input[self.without_write..];
-            if rest
-                .get(4..)
-                .and_then(ahead::operation)
-                .is_some_and(OpCode::is_write)
-            {
+            if Frame(rest).op().is_some_and(OpCode::is_write) {
                 return true;
             }
             match ahead::frames(rest).next() {
-                Some(frame) => self.without_write += 4 + frame.len(),
+                Some(frame) => self.without_write += LENGTH_BYTES + frame.len(),
                 None => return false,
             }
         }

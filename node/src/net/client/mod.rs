@@ -4,6 +4,7 @@
 //! their answers into the connection's outbox under the replica's lock, and the driver its watch events, too. So the
 //! outbox holds everything in the order of the history.
 
+mod frame;
 mod identity;
 mod long_read;
 mod lookahead;
@@ -32,6 +33,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::time::Sleep;
 
+use self::frame::Progress;
 use self::identity::Login;
 use self::set_watches::HeldBack;
 use self::socket::Socket;
@@ -122,12 +124,9 @@ pub async fn listen(
             has_left: false,
             is_queued: false,
             was_slow: false,
-            write_bytes: None,
+            progress: Progress::Fresh,
             unread: 0,
-            unreadable: None,
-            parts_done: 0,
             held_back: HeldBack::default(),
-            is_long_read: false,
         };
         let ended = ended.clone();
         tokio::spawn(async move { task.run(accepts, &ended).await });
@@ -182,17 +181,10 @@ struct Task {
     is_queued: bool,
     /// True if its last costly request did take long. Then the next one waits in the low-priority queue, even if there is time for it.
     was_slow: bool,
-    /// The bytes that the next request counts for, if it is a write that has found no room. Saves decoding it for each retry.
-    write_bytes: Option<usize>,
+    progress: Progress,
     /// Bytes that were in the socket when the server last looked without reading them.
     unread: u64,
-    /// The xid of a write that cannot be decoded. Its answer comes after those of earlier writes.
-    unreadable: Option<i32>,
-    /// The parts of the next request that are done, if it is a large `setWatches`.
-    parts_done: usize,
     held_back: HeldBack,
-    /// True if the next request is a read whose reply has turned out to be too long for one step.
-    is_long_read: bool,
 }
 
 struct Timers {

@@ -13,6 +13,7 @@ use node_core::replica::{Replica, ahead, read};
 use node_core::zxid::Zxid;
 use zoo::answers::SHORT_CONF;
 
+use super::frame::{Frame, HEADER_BYTES, LENGTH_BYTES, Next, Progress};
 use super::superuser::{self, may_send};
 use super::{Pause, State, Task, pause_in_line, set_watches, sleep};
 use crate::admin::four_letter::{self, Command};
@@ -103,24 +104,23 @@ impl Task {
     }
 
     fn handshake(&mut self) -> Pause {
-        let Some(word) = self.input.first_chunk::<4>().copied() else {
+        let Some(len) = self.frame().announced_len() else {
             return Pause::Input;
         };
-        let len = u32::from_be_bytes(word) as usize;
         if len > limits::CONNECT_REQUEST_BYTES {
             self.shared
                 .metrics
                 .reached(Limit::Request, &self.connection.peer);
             return self.end();
         }
-        if self.input.len() < 4 + len {
+        if !self.frame().is_whole() {
             return Pause::Input;
         }
         // An answer to a client that has left would take its session from where it is connected by now.
         if self.socket.is_closed() {
             return self.end();
         }
-        self.input.advance(4);
+        self.input.advance(LENGTH_BYTES);
         let frame = self.input.split_to(len).freeze();
         match ConnectRequest::decode(frame) {
             Ok(mut request) => {
@@ -169,8 +169,14 @@ impl Task {
         }
     }
 
-    /// Takes the frame that [`next_op`](Self::next_op) has found.
-    fn frame(&mut self) -> Bytes {
+    /// The next frame, which may not have arrived yet.
+    #[inline]
+    pub(super) fn frame(&self) -> Frame<'_> {
+        Frame(&self.input)
+    }
+
+    /// Takes the frame that [`next`](Self::next) has found.
+    fn take_frame(&mut self) -> Bytes {
         let frame = self.copy_frame();
         self.skip_frame();
         frame
@@ -178,22 +184,22 @@ impl Task {
 
     /// Even a tiny part of the input would keep its whole buffer until the commit.
     pub(super) fn copy_frame(&self) -> Bytes {
-        Bytes::copy_from_slice(&self.input[4..][..8 + self.body_len()])
+        Bytes::copy_from_slice(self.frame().request())
     }
 
     pub(super) fn skip_frame(&mut self) {
         self.connection.received.fetch_add(1, Ordering::Relaxed);
         self.shared.metrics.counted.received.add(1);
-        self.leave_frame(8 + self.body_len());
+        self.leave_frame(self.frame().request().len());
     }
 
-    /// Goes past a frame of this length. Each request passes here once.
+    /// Goes past the frame of a request of this length. Each request passes here once.
     #[inline]
     fn leave_frame(&mut self, len: usize) {
         let sampler = &self.shared.sampler;
         sampler.offer(&mut self.picker, &self.connection, &self.input);
-        self.input.advance(4 + len);
-        self.without_write = self.without_write.saturating_sub(4 + len);
+        self.input.advance(LENGTH_BYTES + len);
+        self.without_write = self.without_write.saturating_sub(LENGTH_BYTES + len);
     }
 
     /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the driver.
@@ -242,7 +248,8 @@ impl Task {
             if self.shared.is_serving() && !self.shared.freshness.is_fresh_at(began) {
                 return Pause::Freshness;
             }
-            if std::mem::take(&mut self.is_long_read) {
+            if matches!(self.progress, Progress::LongRead) {
+                self.progress = Progress::Fresh;
                 return match Box::pin(self.long_read()).await {
                     Some(()) => Pause::Sending,
                     None => self.end(),
@@ -255,7 +262,7 @@ impl Task {
                     None => self.end(),
                 };
             }
-            if self.input.is_empty() && self.unreadable.is_none() {
+            if self.input.is_empty() && !matches!(self.progress, Progress::Unreadable { .. }) {
                 return pause_for(&self.connection.outbox.lock()).unwrap_or(Pause::Input);
             }
             let outcome = self.take_batch(shared, began, low_priority.take().is_some());
@@ -268,7 +275,7 @@ impl Task {
                     low_priority = self.in_line(pin!(threads::join_low_priority_queue())).await
                 }
                 Ok(Batch::Sasl) => {
-                    let frame = self.frame();
+                    let frame = self.take_frame();
                     if Box::pin(self.answer_sasl(frame)).await.is_err() {
                         return self.end();
                     }
@@ -312,10 +319,7 @@ impl Task {
                 () = self.connection.changed.notified() => {}
                 () = sleep(pause_in_line(self.connection.timeout_ms.load(Ordering::Relaxed))) => {}
             }
-            let has_request = self
-                .frame_len()
-                .is_some_and(|len| 4 + len <= self.input.len());
-            if !self.has_left && (has_request || self.socket.unread() > 0) {
+            if !self.has_left && (self.frame().is_whole() || self.socket.unread() > 0) {
                 self.connection.touch();
             }
         }
@@ -346,8 +350,10 @@ impl Task {
             if !self.answer_unreadable(serving, &replica, &mut outbox) {
                 return Ok(Batch::Paused(Pause::Outbox));
             }
-            let Some(op) = self.next_op()? else {
-                return Ok(Batch::Paused(Pause::Input));
+            let op = match self.next() {
+                Next::Request(op) => op,
+                Next::Incomplete => return Ok(Batch::Paused(Pause::Input)),
+                Next::Refused => return Err(()),
             };
             let is_write = may_ask && op.is_some_and(|op| op.is_write() && may_send(op, &ids));
             if !serving && op != Some(OpCode::Ping) {
@@ -386,8 +392,8 @@ impl Task {
                 return Ok(Batch::Paused(Pause::Room));
             }
             // A list that is refused takes long, too, but does not fill the outbox.
-            let is_list = op.is_some_and(is_list);
-            if is_costly || self.is_long_read || is_list && began.elapsed() >= TIME_SLICE {
+            let is_late = || op.is_some_and(is_list) && began.elapsed() >= TIME_SLICE;
+            if is_costly || matches!(self.progress, Progress::LongRead) || is_late() {
                 return Ok(Batch::Paused(Pause::Sending));
             }
             // The next request has other identities, or must wait for missed events.
@@ -413,11 +419,11 @@ impl Task {
 
     /// True if the request in the next whole frame may take milliseconds.
     fn is_costly(&self, op: Option<OpCode>, replica: &Replica) -> bool {
-        let body = &self.input[12..][..self.body_len()];
+        let body = self.frame().body();
         match op {
             // A write that has waited for room is decoded already.
-            _ if self.write_bytes.is_some() => false,
-            _ if 8 + body.len() >= limits::LARGE_REQUEST_BYTES => true,
+            _ if matches!(self.progress, Progress::WaitsForRoom { .. }) => false,
+            _ if HEADER_BYTES + body.len() >= limits::LARGE_REQUEST_BYTES => true,
             Some(OpCode::Multi) => body.len() >= limits::WEIGHT * limits::MULTI_WEIGHT_BYTES,
             Some(OpCode::GetEphemerals | OpCode::MultiRead) => true,
             Some(OpCode::DetailedList) => true,
@@ -435,36 +441,39 @@ impl Task {
         taken: &mut Taken,
     ) -> Result<(), ()> {
         let op = match op {
-            Some(OpCode::Auth) => return request.auth(self.frame()),
+            Some(OpCode::Auth) => return request.auth(self.take_frame()),
             _ if !self.shared.config.access.is_enough(request.ids) => {
-                request.unauthenticated(self.frame());
+                request.unauthenticated(self.take_frame());
                 return Err(());
             }
             Some(op) if op.is_client_request() => op,
             _ => {
-                request.unimplemented(self.frame());
+                request.unimplemented(self.take_frame());
                 return Err(());
             }
         };
-        let whole = &self.input[4..][..8 + self.body_len()];
+        let whole = Frame(&self.input).request();
         if request.read_plainly(whole, replica, &mut taken.reads) {
             taken.plain += 1;
             self.leave_frame(whole.len());
             return Ok(());
         }
-        match set_watches::part(op, whole, self.parts_done) {
-            Some(part) if self.parts_done < set_watches::last_part(whole) => {
-                self.parts_done += 1;
+        let done = match std::mem::take(&mut self.progress) {
+            Progress::InParts { done } => done,
+            _ => 0,
+        };
+        match set_watches::part(op, whole, done) {
+            Some(part) if done < set_watches::last_part(whole) => {
+                self.progress = Progress::InParts { done: done + 1 };
                 self.held_back.note(replica, request.ids, op, &part);
                 request.read_part(op, part, replica)
             }
             last => {
-                self.parts_done = 0;
                 let frame = last.unwrap_or_else(|| self.copy_frame());
                 self.held_back.note(replica, request.ids, op, &frame);
                 match request.read(op, frame, replica, &mut taken.reads)? {
                     true => self.skip_frame(),
-                    false => self.is_long_read = true,
+                    false => self.progress = Progress::LongRead,
                 }
                 Ok(())
             }
@@ -474,13 +483,13 @@ impl Task {
     /// Answers the write that could not be decoded, if there is one. Returns false if it is not its turn yet.
     #[inline]
     fn answer_unreadable(&mut self, serving: bool, replica: &Replica, outbox: &mut Outbox) -> bool {
-        let Some(xid) = self.unreadable else {
+        let Progress::Unreadable { xid } = self.progress else {
             return true;
         };
         if !serving || !outbox.unanswered.is_empty() {
             return false;
         }
-        self.unreadable = None;
+        self.progress = Progress::Fresh;
         let (zxid, err) = (replica.last_zxid(), ErrorCode::MARSHALLING_ERROR.0);
         write_reply(ReplyHeader { xid, zxid, err }, None, &mut outbox.bytes);
         self.connection.sent.fetch_add(1, Ordering::Relaxed);
@@ -488,25 +497,25 @@ impl Task {
         true
     }
 
-    /// Peeks at the operation of the next whole frame. `Some(None)` if its number is unknown.
-    fn next_op(&self) -> Result<Option<Option<OpCode>>, ()> {
-        let Some(len) = self.frame_len() else {
-            return Ok(None);
+    /// Looks at the next frame. A wrong length shows before the rest has arrived, so that no client makes the server keep it.
+    fn next(&self) -> Next {
+        let frame = self.frame();
+        let Some(len) = frame.announced_len() else {
+            return Next::Incomplete;
         };
-        let number = self.input.get(8..).and_then(<[u8]>::first_chunk);
-        let op = number.and_then(|it| OpCode::from_number(i32::from_be_bytes(*it)));
+        let op = frame.op();
         let is_long = len > self.shared.config.sessions.frame_max_bytes;
-        if is_long && len > self.shared.request_max(op).0 || len < 8 {
+        if is_long && len > self.shared.request_max(op).0 || len < HEADER_BYTES {
             self.shared
                 .metrics
                 .reached(Limit::Request, &self.connection.peer);
-            return Err(());
+            return Next::Refused;
         }
-        if self.input.len() < 4 + len {
-            return Ok(None);
+        if !frame.is_whole() {
+            return Next::Incomplete;
         }
         let is_known = |op: &OpCode| !op.is_extension() || self.shared.config.access.extensions;
-        Ok(Some(op.filter(is_known)))
+        Next::Request(op.filter(is_known))
     }
 
     /// Takes the write in the next whole frame, unless there is no room for it. The leader gets none that cannot be decoded.
@@ -516,16 +525,20 @@ impl Task {
         op: OpCode,
         writes: &mut Vec<WriteRequest>,
     ) -> bool {
-        let (xid, known) = ((&self.input[4..]).get_i32(), self.write_bytes.take());
-        let copy = |task: &Self| Bytes::copy_from_slice(&task.input[12..][..task.body_len()]);
+        let xid = self.frame().xid();
+        let known = match std::mem::take(&mut self.progress) {
+            Progress::WaitsForRoom { bytes } => Some(bytes),
+            _ => None,
+        };
+        let copy = |task: &Self| Bytes::copy_from_slice(task.frame().body());
         let mut body = None;
         match known.or_else(|| request.write_bytes(op, body.insert(copy(self)))) {
-            None => self.unreadable = Some(xid),
+            None => self.progress = Progress::Unreadable { xid },
             Some(bytes) if self.admit(bytes, request.outbox) => {
                 writes.push(request.write(xid, op, body.unwrap_or_else(|| copy(self)), bytes));
             }
-            refused => {
-                self.write_bytes = refused;
+            Some(bytes) => {
+                self.progress = Progress::WaitsForRoom { bytes };
                 return false;
             }
         }
@@ -553,17 +566,6 @@ impl Task {
             (true, false) => self.shared.write_queue.leave(self.connection.id),
             (false, false) | (true, true) => {}
         }
-    }
-
-    /// Length of the next whole frame without its header.
-    pub(super) fn body_len(&self) -> usize {
-        self.frame_len().unwrap_or_default().saturating_sub(8)
-    }
-
-    /// Length that the next frame has according to its client.
-    fn frame_len(&self) -> Option<usize> {
-        let len = self.input.first_chunk().copied();
-        len.map(|len| u32::from_be_bytes(len) as usize)
     }
 }
 

@@ -2,6 +2,8 @@
 
 use node_core::limits::SOCKET_READ_BYTES;
 
+use super::frame::{Frame, LENGTH_BYTES};
+
 /// A connection whose task has processed and sent all that it can.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Facts<'a> {
@@ -85,9 +87,8 @@ impl Facts<'_> {
     fn requests_end(&self) -> usize {
         let mut end = 0;
         while end < SOCKET_READ_BYTES && end < self.input.len() {
-            let len = self.input[end..].first_chunk().copied();
-            let len = len.map_or(0, u32::from_be_bytes) as usize;
-            end += 4 + len.min(self.frame_max);
+            let len = Frame(&self.input[end..]).announced_len().unwrap_or(0);
+            end += LENGTH_BYTES + len.min(self.frame_max);
         }
         end
     }

@@ -26,12 +26,15 @@ pub(crate) fn create(path: String, data: Option<Bytes>) -> Request {
 
 /// The most [work](CpuTimes) that one answer waits for, if the client asks again and again for this long.
 pub(crate) fn slowest_answer(client: &mut Client, time: Duration) -> Duration {
+    // A wait for an idle lock or timer takes no CPU. This is far above what a busy machine adds, and below the socket's timeout.
+    const STALL: Duration = Duration::from_secs(5);
     let begin = Instant::now();
     let mut slowest = Duration::ZERO;
     while begin.elapsed() < time {
-        let asked = CpuTimes::now();
+        let (asked, sent) = (CpuTimes::now(), Instant::now());
         assert!(client.exists("/a").unwrap());
         slowest = slowest.max(asked.busiest());
+        assert!(sent.elapsed() < STALL, "waited {:?}", sent.elapsed());
     }
     slowest
 }

@@ -30,7 +30,7 @@ pub(crate) fn answer(
     connection: &Connection,
     (write, took): (&Write, Duration),
 ) -> usize {
-    // Ordinary growth is always borne, so that nobody pays for the excess of others.
+    // Replies may always take twice their reservation. Only more than that draws on the credit that all connections share.
     let room = 2 * write.reserved;
     let credit = limits::PIPELINED_GROWTH_BYTES.saturating_sub(excess.0);
     let most = room + credit.min(connection.unread_max / 2);

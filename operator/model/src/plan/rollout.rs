@@ -2,6 +2,14 @@
 //! member. If one does not come back, the rollout stops. A member that is known to serve nobody may be restarted at any
 //! time, except with a template that would keep the voters from electing a leader.
 //!
+//! For example, 1, 2 and 3 vote, 2 leads, and 4 observes. All four need a new image:
+//!
+//! 1. 4 restarts, and the rollout waits until it has caught up.
+//! 2. 1 and 3 restart, one after the other. Each time, the two other voters are a healthy quorum.
+//! 3. 2 hands the leadership over, and restarts.
+//!
+//! If 1 does not come back, 3 keeps its pod: 2 alone would be no quorum.
+//!
 //! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may kill its server, too.
 //! If no limit is lowered, [`super::growth`] comes first.
 
@@ -287,9 +295,9 @@ fn matches_manifest(desired: &Desired, member: &Member) -> bool {
     made.is_none_or(|made| *made == desired.template(member.role).manifest_hash)
 }
 
-/// True if a member's pod is ready, its answer is missing or incomplete, and the template may be wrong. A sick member takes
-/// no slot, and does not wait for updated members to be healthy. A lost answer must not have that effect. Nor does a blocked
-/// disk justify a release without an update slot.
+/// True if a member's pod is ready, its answer is missing or incomplete, and the template may be wrong. A sick member is
+/// restarted without an update slot, and without waiting for the updated members to be healthy. One whose answer was only lost, or
+/// whose disk is blocked, may be well, and must not get an untried template in that way.
 fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let mut updated = running(observed).filter(|id| {
         let member = observed.members.get(id);

@@ -1,4 +1,5 @@
-//! Logs of what each writer requested and which answers it got. Checks that a tree contains every acknowledged write.
+//! Logs of what each writer requested and which answers it got. Checks that a tree contains every
+//! acknowledged write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +50,8 @@ pub enum Outcome {
 pub struct Entry {
     /// The write's number. Each writer counts its own writes.
     pub number: u64,
-    /// The batch's number. The writes of a batch are sent together. If one of them took effect, so did all before it.
+    /// The batch's number. The writes of a batch are sent together. If one of them took effect, so
+    /// did all before it.
     pub batch: u64,
     /// The request.
     pub write: Write,
@@ -96,7 +98,8 @@ pub fn totals(logs: &[Log]) -> (usize, usize) {
     (all - unknown, unknown)
 }
 
-/// Fails unless `tree` contains every acknowledged write of all writers, and nothing that nobody wrote.
+/// Fails unless `tree` contains every acknowledged write of all writers, and nothing that nobody
+/// wrote.
 pub fn check(logs: &[Log], tree: &Tree) -> Result<()> {
     for log in logs {
         check_log(log, tree).with_context(|| format!("writer {}", log.writer))?;
@@ -104,9 +107,9 @@ pub fn check(logs: &[Log], tree: &Tree) -> Result<()> {
     Ok(())
 }
 
-/// All acknowledged writes that are missing in `tree`. If there are any, [`check`] fails too. A server that has lost
-/// writes uses their names and versions again for other writes. So this function compares the transactions and counts
-/// the versions.
+/// All acknowledged writes that are missing in `tree`. If there are any, [`check`] fails too. A
+/// server that has lost writes uses their names and versions again for other writes. So this
+/// function compares the transactions and counts the versions.
 #[must_use]
 pub fn lost(logs: &[Log], tree: &Tree) -> Vec<String> {
     let mut lost = Vec::new();
@@ -134,8 +137,8 @@ fn lost_nodes(log: &Log, tree: &Tree, lost: &mut Vec<String>) {
                 let kept = node.is_some_and(|node| node.stat.czxid.0 == *zxid);
                 !kept && !deletes.contains(path.as_str())
             }
-            // If the node is newer than this delete, the name was reused after the server had lost the old node. Then
-            // the delete itself is not lost.
+            // If the node is newer than this delete, the name was reused after the server had lost
+            // the old node. Then the delete itself is not lost.
             Write::Delete { .. } => node.is_some_and(|node| node.stat.czxid.0 < *zxid),
             Write::Set { .. } => false,
         };
@@ -198,7 +201,8 @@ fn check_order(log: &Log) -> Result<()> {
     Ok(())
 }
 
-/// Checks that created nodes exist, that deleted nodes do not, and that every node comes from exactly one write.
+/// Checks that created nodes exist, that deleted nodes do not, and that every node comes from
+/// exactly one write.
 fn check_nodes(log: &Log, tree: &Tree) -> Result<()> {
     let prefix = format!("{}/n-", folder(log.writer));
     let mut found: BTreeMap<u64, (&String, &Node)> = BTreeMap::new();
@@ -267,8 +271,8 @@ fn check_nodes(log: &Log, tree: &Tree) -> Result<()> {
     Ok(())
 }
 
-/// Checks that a counter has its last acknowledged value, or a later one whose outcome is unknown. Its version must
-/// match the number of writes.
+/// Checks that a counter has its last acknowledged value, or a later one whose outcome is unknown.
+/// Its version must match the number of writes.
 fn check_counter(log: &Log, number: u64, tree: &Tree) -> Result<()> {
     let path = counter(log.writer, number);
     let node = tree.get(&path).with_context(|| format!("{path} is lost"))?;
@@ -349,8 +353,8 @@ mod tests {
         }
     }
 
-    /// A log, and a tree that keeps everything in it. The writer has created a node, deleted another one and set a
-    /// counter. Then its connection broke during more writes.
+    /// A log, and a tree that keeps everything in it. The writer has created a node, deleted
+    /// another one and set a counter. Then its connection broke during more writes.
     fn kept() -> (Log, Tree) {
         let gone = "/acks/w0/n-1".to_owned();
         let writes = [

@@ -1,8 +1,8 @@
 //! Runs the real applications of `e2e/applications`.
 //!
-//! Each starts in a folder of its own, where the file `settings` says how to reach ZooKeeper. It works in rounds, and prints
-//! `round done` or `round failed` after each. Once the file `stop` exists, it checks that the results of all done rounds are
-//! there, and exits with 0.
+//! Each starts in a folder of its own, where the file `settings` says how to reach ZooKeeper. It
+//! works in rounds, and prints `round done` or `round failed` after each. Once the file `stop`
+//! exists, it checks that the results of all done rounds are there, and exits with 0.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -29,7 +29,8 @@ pub enum Application {
     BookKeeper,
     /// Two PostgreSQL servers.
     Patroni,
-    /// The same with default timeouts. It fails in the end if its primary has changed or was demoted.
+    /// The same with default timeouts. It fails in the end if its primary has changed or was
+    /// demoted.
     PatroniPrimary,
     /// ClickHouse's engine as a library.
     ClickHouse,
@@ -53,7 +54,8 @@ impl Application {
                 Ok(command)
             }
             Self::ClickHouseReplicas => {
-                // This package has only libraries. The server's own would start a service, so it is only unpacked.
+                // This package has only libraries. The server's own would start a service, so it is
+                // only unpacked.
                 tools::run(Command::new(DEBIAN_INSTALL).arg("clickhouse-common"))?;
                 with_servers(Path::new("python3"), "replicas.py", "clickhouse-server")
             }
@@ -143,7 +145,8 @@ fn patroni(script: &str) -> Result<Command> {
     with_servers(&python, script, "postgres")
 }
 
-/// Runs a script that starts the packaged program `server`. All its processes end with their namespace.
+/// Runs a script that starts the packaged program `server`. All its processes end with their
+/// namespace.
 fn with_servers(python: &Path, script: &str, server: &str) -> Result<Command> {
     // PostgreSQL refuses to run as root.
     let mut command = Command::new("unshare");

@@ -13,15 +13,16 @@ use crate::client::{Client, Reply, Request, code};
 const TIMEOUT: Duration = Duration::from_secs(20);
 const BATCH: usize = 250;
 
-/// Credentials for reading the trees. With [`SUPER_DIGEST`] in `zoo.cfg`, they allow reading everything.
+/// Credentials for reading the trees. With [`SUPER_DIGEST`] in `zoo.cfg`, they allow reading
+/// everything.
 pub const SUPER: &str = "super:test";
 
 /// The line of `zoo.cfg` that a test needs if not all of its nodes are open to everyone.
 pub const SUPER_DIGEST: &str =
     "DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 
-/// A node whose stat differs between members, because each server writes the node when it starts. Until the first
-/// reconfiguration, its data comes from each server's own files.
+/// A node whose stat differs between members, because each server writes the node when it starts.
+/// Until the first reconfiguration, its data comes from each server's own files.
 pub(crate) const CONFIG: &str = "/zookeeper/config";
 
 /// A node as a client sees it.

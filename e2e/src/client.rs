@@ -1,5 +1,5 @@
-//! A single blocking connection to a server under test. Unlike `node_client::Client` it never pings or reconnects by itself, so a test
-//! decides on every request and sees every broken connection.
+//! A single blocking connection to a server under test. Unlike `node_client::Client` it never pings
+//! or reconnects by itself, so a test decides on every request and sees every broken connection.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -288,7 +288,8 @@ impl Client {
         Self::open_within(timeout, address, timeout, session)
     }
 
-    /// Like [`Client::open`], for a server that may not answer: waits at most `max_wait` for the handshake.
+    /// Like [`Client::open`], for a server that may not answer: waits at most `max_wait` for the
+    /// handshake.
     pub fn open_within(
         max_wait: Duration,
         address: SocketAddr,
@@ -304,7 +305,8 @@ impl Client {
         )
     }
 
-    /// Like [`Client::open_within`], with other credentials than those that the server was set up for.
+    /// Like [`Client::open_within`], with other credentials than those that the server was set up
+    /// for.
     pub fn open_as(
         credentials: &Credentials,
         max_wait: Duration,
@@ -422,7 +424,8 @@ impl Client {
         Ok(())
     }
 
-    /// Authenticates the session with the digest scheme. `credentials` has the form `name:password`.
+    /// Authenticates the session with the digest scheme. `credentials` has the form
+    /// `name:password`.
     pub fn authenticate(&mut self, credentials: &str) -> Result<()> {
         let (scheme, auth) = ("digest".into(), credentials.to_owned().into());
         let reply = self.call(&Request::of(&CoreRequest::Auth { scheme, auth }))?;

@@ -121,7 +121,8 @@ pub fn joining(id: u32, role: Role, place: &Place, ports: &Ports) -> String {
     )
 }
 
-/// Writes a member's `zoo.cfg` into `dir` and its `myid` into `data`. Returns the path of `zoo.cfg`.
+/// Writes a member's `zoo.cfg` into `dir` and its `myid` into `data`. Returns the path of
+/// `zoo.cfg`.
 pub fn write(
     dir: &Path,
     data: &Path,

@@ -1,5 +1,5 @@
-//! Clients and peers that behave badly: they send garbage or wrong lengths, stay silent, or never read answers. The
-//! same seed sends the same bytes.
+//! Clients and peers that behave badly: they send garbage or wrong lengths, stay silent, or never
+//! read answers. The same seed sends the same bytes.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -60,13 +60,13 @@ enum Port {
 pub enum Bodies {
     /// Reads and writes.
     All,
-    /// Only reads. If a write cannot be decoded, Apache's leader uses a zxid twice, and after that it commits nothing
-    /// any more.
+    /// Only reads. If a write cannot be decoded, Apache's leader uses a zxid twice, and after that
+    /// it commits nothing any more.
     Reads,
 }
 
-/// Sends garbage to the three ports of all servers until `stop`. Returns the number of connections that ended without
-/// an error.
+/// Sends garbage to the three ports of all servers until `stop`. Returns the number of connections
+/// that ended without an error.
 pub fn rubbish(servers: &[Ports], seed: u64, bodies: Bodies, stop: &AtomicBool) -> u64 {
     let mut random = Rng::with_seed(seed);
     let mut count = 0;
@@ -186,7 +186,8 @@ fn learner_info(len: i32, random: &mut Rng) -> Vec<u8> {
     out.to_vec()
 }
 
-/// The first message on the election port. It may claim any length for its address, and its sender does not exist.
+/// The first message on the election port. It may claim any length for its address, and its sender
+/// does not exist.
 fn hello(len: i32, random: &mut Rng) -> Vec<u8> {
     let mut out = BytesMut::new();
     out.put_i64(-65536 + random.u64(..2) as i64);
@@ -196,8 +197,8 @@ fn hello(len: i32, random: &mut Rng) -> Vec<u8> {
     out.to_vec()
 }
 
-/// Holds connections to every port and slowly sends single bytes on them, until `stop`. Returns the number of
-/// connections that the servers closed.
+/// Holds connections to every port and slowly sends single bytes on them, until `stop`. Returns the
+/// number of connections that the servers closed.
 pub fn slow(servers: &[Ports], each: usize, stop: &AtomicBool) -> u64 {
     let numbers = servers
         .iter()
@@ -218,8 +219,8 @@ pub fn slow(servers: &[Ports], each: usize, stop: &AtomicBool) -> u64 {
     cut
 }
 
-/// Requests far more data than it reads, on one connection to every server, until `stop`. Adds the bytes of its
-/// requests to `sent`.
+/// Requests far more data than it reads, on one connection to every server, until `stop`. Adds the
+/// bytes of its requests to `sent`.
 pub fn greedy(servers: &[Ports], stop: &AtomicBool, sent: &AtomicU64) -> Result<()> {
     let mut clients = Vec::new();
     for ports in servers {
@@ -242,7 +243,8 @@ pub fn greedy(servers: &[Ports], stop: &AtomicBool, sent: &AtomicU64) -> Result<
     let burst = request.repeat(1000);
     while !stop.load(Ordering::Relaxed) {
         for stream in &mut clients {
-            // A partial write cuts a request in half. The garbage that follows from this is welcome.
+            // A partial write cuts a request in half. The garbage that follows from this is
+            // welcome.
             sent.fetch_add(
                 stream.write(&burst).unwrap_or_default() as u64,
                 Ordering::Relaxed,

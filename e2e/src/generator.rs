@@ -1,9 +1,9 @@
-//! A load that runs in a pod next to the servers: writers that log every acknowledgement, the checks at the end, and a
-//! port that answers questions about the load.
+//! A load that runs in a pod next to the servers: writers that log every acknowledgement, the
+//! checks at the end, and a port that answers questions about the load.
 //!
-//! The load looks up the members' names again and again, so members may come and go. A question is one line. The answer
-//! is JSON and ends with the connection. [`ask`] sends a question and copies the answer. The tests read the answers
-//! with the types defined here.
+//! The load looks up the members' names again and again, so members may come and go. A question is
+//! one line. The answer is JSON and ends with the connection. [`ask`] sends a question and copies
+//! the answer. The tests read the answers with the types defined here.
 
 use std::io::{BufRead, BufReader, BufWriter, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
@@ -23,8 +23,9 @@ use crate::writers::Writers;
 
 /// Port for questions, on the pod's own loopback address.
 const PORT: u16 = 7070;
-/// Timeout for the members' names to resolve, and for a member to serve, at the start. The check at the end waits as
-/// long for names: a recreated pod serves before the cluster's name server knows it.
+/// Timeout for the members' names to resolve, and for a member to serve, at the start. The check at
+/// the end waits as long for names: a recreated pod serves before the cluster's name server knows
+/// it.
 const FIRST_SERVICE: Duration = Duration::from_secs(60);
 /// Interval between two lookups of the members' names.
 const LOOK_UP: Duration = Duration::from_millis(250);
@@ -49,8 +50,8 @@ pub struct Progress {
     pub acknowledged: usize,
 }
 
-/// The longest gap in acknowledged writes: the answer to `gap FROM TO`, with times in milliseconds since the start of
-/// the load.
+/// The longest gap in acknowledged writes: the answer to `gap FROM TO`, with times in milliseconds
+/// since the start of the load.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     /// Length in milliseconds. The gap may begin before FROM and end after TO.
@@ -165,8 +166,8 @@ struct Load {
 }
 
 impl Load {
-    /// Keeps the writers' addresses up to date. If no name resolves, the old addresses stay, because the members may
-    /// still be there.
+    /// Keeps the writers' addresses up to date. If no name resolves, the old addresses stay,
+    /// because the members may still be there.
     fn follow(&self, names: &[String]) {
         while !self.stopped.load(Ordering::Relaxed) {
             let found = look_up(names);
@@ -228,7 +229,8 @@ impl Load {
         Ok(tree?.len())
     }
 
-    /// Stops the load and checks it against the trees of `members`. A second call only repeats the check.
+    /// Stops the load and checks it against the trees of `members`. A second call only repeats the
+    /// check.
     fn stop(&self, members: &[&str]) -> Result<Verdict> {
         self.stopped.store(true, Ordering::Relaxed);
         let writers = lock(&self.writers).take();

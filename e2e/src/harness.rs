@@ -1,6 +1,8 @@
-//! Runs the tests of a program like Rust's own harness, but reports one with an [unmet need](crate::needs) as ignored.
+//! Runs the tests of a program like Rust's own harness, but reports one with an [unmet
+//! need](crate::needs) as ignored.
 //!
-//! Rust's harness decides that at compile time, when neither the depth nor the cluster is known. This one captures no output.
+//! Rust's harness decides that at compile time, when neither the depth nor the cluster is known.
+//! This one captures no output.
 
 use std::process::ExitCode;
 

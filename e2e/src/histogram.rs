@@ -1,4 +1,5 @@
-//! A latency histogram with buckets of constant relative width. It is cheap to update and exact to 1.6 %.
+//! A latency histogram with buckets of constant relative width. It is cheap to update and exact to
+//! 1.6 %.
 
 /// Each power of two is divided into `2^SUB_BITS` buckets.
 const SUB_BITS: u32 = 6;

@@ -1,7 +1,9 @@
-//! Shared code of the end-to-end tests and the benchmark: real servers as processes, our own client, loads that log
-//! every acknowledged write, and checks that compare this log with the servers' data.
+//! Shared code of the end-to-end tests and the benchmark: real servers as processes, our own
+//! client, loads that log every acknowledged write, and checks that compare this log with the
+//! servers' data.
 //!
-//! Every test takes the kind of its servers as a parameter, so the same test judges Apache's server and ours.
+//! Every test takes the kind of its servers as a parameter, so the same test judges Apache's server
+//! and ours.
 
 pub mod ack;
 pub mod applications;

@@ -1,6 +1,6 @@
-//! A load generator in one thread, with many connections and a constant number of requests in flight on each. It must
-//! be cheap, because it shares the cores with the servers that it measures. So it makes only one read call and one
-//! write call per batch of replies.
+//! A load generator in one thread, with many connections and a constant number of requests in
+//! flight on each. It must be cheap, because it shares the cores with the servers that it measures.
+//! So it makes only one read call and one write call per batch of replies.
 
 use std::io::{ErrorKind, Read, Write as _};
 use std::net::SocketAddr;
@@ -117,8 +117,8 @@ impl Connection {
         }
     }
 
-    /// Processes all complete replies in the input buffer and returns their number. While `more` is true, each reply is
-    /// followed by a new request in the output buffer.
+    /// Processes all complete replies in the input buffer and returns their number. While `more` is
+    /// true, each reply is followed by a new request in the output buffer.
     fn replies(
         &mut self,
         now: u64,
@@ -172,8 +172,8 @@ impl Connection {
     }
 }
 
-/// Runs `load` for `warm_up`, then measures it for `time`. Calls `mark` at the start and at the end of the measurement.
-/// The load reads and sets the nodes at `paths`.
+/// Runs `load` for `warm_up`, then measures it for `time`. Calls `mark` at the start and at the end
+/// of the measurement. The load reads and sets the nodes at `paths`.
 pub fn run(
     load: &Load,
     paths: &[String],

@@ -1,5 +1,5 @@
-//! Changes the members of a running ensemble with `reconfig`, as an operator does: members gain or lose a vote, leave
-//! and come back.
+//! Changes the members of a running ensemble with `reconfig`, as an operator does: members gain or
+//! lose a vote, leave and come back.
 
 use std::time::Duration;
 
@@ -31,8 +31,8 @@ impl Spec {
 }
 
 impl Ensemble {
-    /// Gives members these roles. Sends a `reconfig` to one running member after the other, until one accepts it or the
-    /// committed configuration already has the roles.
+    /// Gives members these roles. Sends a `reconfig` to one running member after the other, until
+    /// one accepts it or the committed configuration already has the roles.
     pub fn reconfigure(&self, roles: Roles<'_>) -> Result<()> {
         let running = self.servers.iter().filter(|server| server.pid().is_some());
         let mut running = running.cycle();
@@ -45,8 +45,8 @@ impl Ensemble {
         done.with_context(|| format!("{roles:?}: {last:?}"))
     }
 
-    /// Sends one `reconfig` through one member and describes the outcome. The request may be refused, or its reply
-    /// lost.
+    /// Sends one `reconfig` through one member and describes the outcome. The request may be
+    /// refused, or its reply lost.
     #[must_use]
     pub fn try_reconfigure(&self, through: u32, roles: Roles<'_>) -> String {
         let server = &self.servers[through as usize - 1];
@@ -56,14 +56,15 @@ impl Ensemble {
         }
     }
 
-    /// Gives all members their original roles, one member at a time. Two voters cannot give votes to three more members
-    /// at once, because those do not acknowledge anything yet.
+    /// Gives all members their original roles, one member at a time. Two voters cannot give votes
+    /// to three more members at once, because those do not acknowledge anything yet.
     pub fn restore_roles(&self) -> Result<()> {
         let mut servers = self.servers.iter();
         servers.try_for_each(|server| self.reconfigure(&[(server.id, Some(server.role))]))
     }
 
-    /// Sends a `reconfig` for these roles to one member, unless the committed configuration already has them.
+    /// Sends a `reconfig` for these roles to one member, unless the committed configuration already
+    /// has them.
     fn ask_for(&self, server: &Server, roles: Roles<'_>) -> Result<()> {
         let mut client = Client::open_within(REPLY, server.address(), SESSION_TIMEOUT, None)?;
         client.authenticate(SUPER)?;

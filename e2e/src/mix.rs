@@ -1,5 +1,6 @@
-//! The requests of the benchmark's loads, and the nodes that they need. All frames are encoded in advance, so that
-//! choosing one costs almost nothing. For a large tree, only the digits of the path are filled in.
+//! The requests of the benchmark's loads, and the nodes that they need. All frames are encoded in
+//! advance, so that choosing one costs almost nothing. For a large tree, only the digits of the
+//! path are filled in.
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
@@ -33,10 +34,12 @@ pub enum Mix {
     Create,
     /// Gets, sets, creates and deletes, which leave the tree as large as it was.
     WarmUp,
-    /// RaftKeeper's published mix: 1 % create, 8 % set, 45 % get, 45 % list of 100 names of 50 bytes, 1 % delete.
+    /// RaftKeeper's published mix: 1 % create, 8 % set, 45 % get, 45 % list of 100 names of 50
+    /// bytes, 1 % delete.
     RaftKeeper,
-    /// The weights in keeper-bench's `example.yaml`, on six nodes: 10 multi-reads of a get and a list, 1 get, 1 list,
-    /// 1 create or delete, 1 multi of 20 writes. Here all data has 100 bytes, and a multi deletes what it creates.
+    /// The weights in keeper-bench's `example.yaml`, on six nodes: 10 multi-reads of a get and a
+    /// list, 1 get, 1 list, 1 create or delete, 1 multi of 20 writes. Here all data has 100 bytes,
+    /// and a multi deletes what it creates.
     KeeperBench,
 }
 
@@ -265,7 +268,8 @@ const LIST: &str = "/bench/list";
 pub const MOST_NODES: usize = 10_000_000;
 /// The children of each parent in a large tree.
 const CHILDREN: usize = 1000;
-/// The places of a path's two numbers in a frame, behind the frame's length, the xid, the operation and the path's length.
+/// The places of a path's two numbers in a frame, behind the frame's length, the xid, the operation
+/// and the path's length.
 const PARENT_AT: usize = 16 + "/bench/p".len();
 const NAME_AT: usize = PARENT_AT + "0000/n".len();
 

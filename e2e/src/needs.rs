@@ -1,7 +1,8 @@
-//! The only way to skip a test. It begins with a line like `needs::long()?`, and if that need is not met, the
-//! [harness](crate::harness) reports it as ignored, with the reason.
+//! The only way to skip a test. It begins with a line like `needs::long()?`, and if that need is
+//! not met, the [harness](crate::harness) reports it as ignored, with the reason.
 //!
-//! A need is something that the caller chooses, such as the depth or the cluster. A missing program is a failure.
+//! A need is something that the caller chooses, such as the depth or the cluster. A missing program
+//! is a failure.
 
 use anyhow::Result;
 

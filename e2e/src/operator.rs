@@ -1,5 +1,5 @@
-//! Runs `zookeeper-operator local` as a user would: starts it with a manifest, edits the manifest, and reads
-//! `status.yaml`.
+//! Runs `zookeeper-operator local` as a user would: starts it with a manifest, edits the manifest,
+//! and reads `status.yaml`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -256,8 +256,8 @@ impl Operator {
             .id())
     }
 
-    /// The process ids of the members, by server id. Members are children of the operator whose command line contains
-    /// their `zoo.cfg`.
+    /// The process ids of the members, by server id. Members are children of the operator whose
+    /// command line contains their `zoo.cfg`.
     pub fn pids(&self) -> Result<BTreeMap<u32, u32>> {
         let operator = self.pid()?;
         let mut pids = BTreeMap::new();
@@ -339,8 +339,8 @@ impl Operator {
         Ok(())
     }
 
-    /// Marks the test as passed: stops everything and deletes the files. Without this call, dropping the operator
-    /// prints its log and keeps all files.
+    /// Marks the test as passed: stops everything and deletes the files. Without this call,
+    /// dropping the operator prints its log and keeps all files.
     pub fn passed(mut self) -> Result<()> {
         if self.child.is_some() {
             self.stop()?;
@@ -355,7 +355,8 @@ impl Operator {
 impl Drop for Operator {
     fn drop(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // This also ends the members: the operator has asked the kernel to kill them when it dies.
+            // This also ends the members: the operator has asked the kernel to kill them when it
+            // dies.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -368,8 +369,8 @@ impl Drop for Operator {
     }
 }
 
-/// Creates a script that stands in for `zookeeper-node` and runs Apache's server. It removes the settings for metrics:
-/// they need a separate jar, which these tests do not use.
+/// Creates a script that stands in for `zookeeper-node` and runs Apache's server. It removes the
+/// settings for metrics: they need a separate jar, which these tests do not use.
 fn apache_launcher(dir: &Path) -> Result<PathBuf> {
     let path = dir.join("apache-node");
     let class_path = tools::apache_class_path()?;

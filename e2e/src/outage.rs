@@ -28,7 +28,8 @@ impl Acknowledged {
         waits.push((Instant::now(), begun.elapsed()));
     }
 
-    /// The time within which a fraction `part` of the answers between `from` and `to` arrived (0.99 for p99).
+    /// The time within which a fraction `part` of the answers between `from` and `to` arrived (0.99
+    /// for p99).
     #[must_use]
     pub fn quantile(&self, from: Instant, to: Instant, part: f64) -> Duration {
         let waits = self.waits.lock().expect("no holder of this lock panics");
@@ -53,8 +54,8 @@ impl Acknowledged {
         self.longest_gap_until(from, to).0
     }
 
-    /// Like [`Self::longest_gap`], and also returns how long after `from` the gap ended. This shows whether a fault or
-    /// its end caused the gap.
+    /// Like [`Self::longest_gap`], and also returns how long after `from` the gap ended. This shows
+    /// whether a fault or its end caused the gap.
     #[must_use]
     pub fn longest_gap_until(&self, from: Instant, to: Instant) -> (Duration, Duration) {
         let times = self.times.lock().expect("no holder of this lock panics");

@@ -1,7 +1,9 @@
-//! A load at a fixed rate, in one thread. A request is sent when it is due, however many are unanswered, and its latency counts from
-//! that moment. So a stall of the servers, or of this thread, shows in every request that it delays.
+//! A load at a fixed rate, in one thread. A request is sent when it is due, however many are
+//! unanswered, and its latency counts from that moment. So a stall of the servers, or of this
+//! thread, shows in every request that it delays.
 //!
-//! A client that loses its connection resumes its session on another member. Its requests in flight fail, and later ones wait.
+//! A client that loses its connection resumes its session on another member. Its requests in flight
+//! fail, and later ones wait.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
@@ -42,13 +44,15 @@ pub struct Outcome {
     pub lag: Histogram,
     /// Requests that got an error, or whose connection broke before the reply.
     pub failed: u64,
-    /// Requests that were due while their client had no connection. Some client libraries would fail these, too.
+    /// Requests that were due while their client had no connection. Some client libraries would
+    /// fail these, too.
     pub held_back: u64,
     /// The longest time without any successful reply.
     pub stall: Duration,
 }
 
-/// Runs `load` for `warm_up`, calls `begin`, and measures for `time`. It goes on until no client has lacked a connection for a second.
+/// Runs `load` for `warm_up`, calls `begin`, and measures for `time`. It goes on until no client
+/// has lacked a connection for a second.
 pub fn run(
     load: Paced,
     addresses: &[SocketAddr],
@@ -230,7 +234,8 @@ impl Run {
         line.link = Link::Lost(thread::spawn(move || resume(&addresses, &session)));
     }
 
-    /// Goes on with the sessions that were resumed. Returns true if any session was without a connection.
+    /// Goes on with the sessions that were resumed. Returns true if any session was without a
+    /// connection.
     fn take_back_sessions(&mut self) -> Result<bool> {
         let mut was_any_lost = false;
         for index in 0..self.lines.len() {
@@ -301,7 +306,8 @@ impl Link {
     }
 }
 
-/// Tries the members in turn. Pauses grow with the time, so that asking does not slow down the election.
+/// Tries the members in turn. Pauses grow with the time, so that asking does not slow down the
+/// election.
 fn resume(addresses: &[SocketAddr], session: &Session) -> Result<Client> {
     let start = Instant::now();
     let is_in_time = |_: &_| start.elapsed() < MAX_WAIT;

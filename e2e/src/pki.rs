@@ -78,7 +78,8 @@ pub fn caller(key_store: &str, trust_store: &str) -> Result<Arc<ClientConfig>> {
         .context("the trust store is empty")
 }
 
-/// Replaces the stores in `dir`, each in one step and the key store last. Returns the lines of `zoo.cfg` that name them for these families of keys.
+/// Replaces the stores in `dir`, each in one step and the key store last. Returns the lines of
+/// `zoo.cfg` that name them for these families of keys.
 pub fn write_stores(
     dir: &Path,
     key_store: &str,
@@ -105,7 +106,8 @@ pub fn write_store(dir: &Path, store: &str, pem: &str) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// Writes a JAAS file into `dir` in which everybody is [`USER`]. Returns the lines of `zoo.cfg` that name it, also for Apache's server.
+/// Writes a JAAS file into `dir` in which everybody is [`USER`]. Returns the lines of `zoo.cfg`
+/// that name it, also for Apache's server.
 pub fn write_jaas(dir: &Path) -> Result<String> {
     let (module, (user, password)) = (
         "org.apache.zookeeper.server.auth.DigestLoginModule required",

@@ -202,7 +202,8 @@ impl Stack {
         Ok(answer["data"].take())
     }
 
-    /// Marks the test as passed, unless a rule has ever failed. Without this call, the files are kept.
+    /// Marks the test as passed, unless a rule has ever failed. Without this call, the files are
+    /// kept.
     pub fn passed(mut self) -> Result<()> {
         let log = fs::read_to_string(self.home.join("prometheus.log"))?;
         let failed = |line: &&str| {

@@ -34,7 +34,8 @@ impl Program {
             .with_context(|| format!("cannot start {name}"))
     }
 
-    /// Waits until the program ends and returns its output. If it fails, the error contains the output.
+    /// Waits until the program ends and returns its output. If it fails, the error contains the
+    /// output.
     pub fn finish(self) -> Result<String> {
         let output = self.0.wait_with_output()?;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();

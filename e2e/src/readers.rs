@@ -1,4 +1,5 @@
-//! Sessions that read one node again and again. Its data is their pause in milliseconds, so a test changes the load with a write.
+//! Sessions that read one node again and again. Its data is their pause in milliseconds, so a test
+//! changes the load with a write.
 
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::mpsc;
@@ -13,7 +14,8 @@ use crate::roaming::Roaming;
 /// The node that they read.
 pub const PAUSE: &str = "/pause-ms";
 
-/// Reads through `service` (`HOST:PORT`) until a session expires or a read is refused, which is an error.
+/// Reads through `service` (`HOST:PORT`) until a session expires or a read is refused, which is an
+/// error.
 pub fn run(service: &str, sessions: usize) -> Result<()> {
     let (members, (ended, first)) = (Vec::from_iter(service.to_socket_addrs()?), mpsc::channel());
     for n in 0..sessions {

@@ -1,4 +1,5 @@
-//! A relay between one server and a port of another one. It can simulate a network that hangs or loses the answers.
+//! A relay between one server and a port of another one. It can simulate a network that hangs or
+//! loses the answers.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -18,11 +19,13 @@ const POLL: Duration = Duration::from_millis(5);
 pub enum Way {
     /// Forwards everything.
     Open,
-    /// Forwards nothing, but keeps all connections open. Data in flight arrives when the relay is open again.
+    /// Forwards nothing, but keeps all connections open. Data in flight arrives when the relay is
+    /// open again.
     Hangs,
     /// Drops everything that the server sends to its caller.
     Mute,
-    /// Forwards everything, but ends a connection on which one side is silent for this long, as load balancers do.
+    /// Forwards everything, but ends a connection on which one side is silent for this long, as
+    /// load balancers do.
     DropsIdle(Duration),
     /// The relay has ended.
     Ended,

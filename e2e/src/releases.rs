@@ -12,8 +12,8 @@ pub const FIRST: &str = "fd1aefd";
 /// The second release. Like the first, it has the version 0.1.0.
 pub const SECOND: &str = "f096d7d7";
 
-/// The commits of the releases to upgrade from. Building them takes minutes, so the test is ignored at quick depth.
-/// `ZK_E2E_RELEASE` names a single one, at any depth.
+/// The commits of the releases to upgrade from. Building them takes minutes, so the test is ignored
+/// at quick depth. `ZK_E2E_RELEASE` names a single one, at any depth.
 pub fn earlier() -> Result<Vec<&'static str>> {
     if let Ok(only) = std::env::var("ZK_E2E_RELEASE") {
         return Ok(vec![only.leak()]);
@@ -22,7 +22,8 @@ pub fn earlier() -> Result<Vec<&'static str>> {
     Ok(vec![FIRST, SECOND, "87e7d4dd", "effdd796", "f1404fa1"])
 }
 
-/// The folder with `zookeeper-node` and `zookeeper-operator` of a release, and `zke` if it has that.
+/// The folder with `zookeeper-node` and `zookeeper-operator` of a release, and `zke` if it has
+/// that.
 pub fn programs(commit: &str) -> Result<PathBuf> {
     Ok(sources(commit)?.join("bin"))
 }
@@ -32,7 +33,8 @@ pub fn sources(commit: &str) -> Result<PathBuf> {
     provide(&[commit])
 }
 
-/// Loads the images of a release into the project's own cluster, with the commit as their tag. Returns its chart.
+/// Loads the images of a release into the project's own cluster, with the commit as their tag.
+/// Returns its chart.
 pub fn chart_with_images(commit: &str) -> Result<PathBuf> {
     Ok(provide(&[commit, "--images"])?.join("charts/zookeeper-operator"))
 }

@@ -1,5 +1,5 @@
-//! Messages of a running test. They go straight to standard error, so that measurements are shown even if the test
-//! passes.
+//! Messages of a running test. They go straight to standard error, so that measurements are shown
+//! even if the test passes.
 
 use std::io::Write;
 use std::time::Duration;

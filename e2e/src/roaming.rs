@@ -9,8 +9,9 @@ use crate::client::{Client, ConnectError, Session};
 /// Pause between two connection attempts.
 pub const RETRY: Duration = Duration::from_millis(3);
 
-/// Timeouts for the handshake and for a reply. After a timeout the client tries the next member. The session itself
-/// lasts longer, so a measured gap is caused by the ensemble and not by the client.
+/// Timeouts for the handshake and for a reply. After a timeout the client tries the next member.
+/// The session itself lasts longer, so a measured gap is caused by the ensemble and not by the
+/// client.
 const HELLO: Duration = Duration::from_secs(1);
 const REPLY: Duration = Duration::from_secs(2);
 
@@ -33,8 +34,8 @@ impl Roaming {
         }
     }
 
-    /// Connects to the next of these members, and resumes the session if there is one. Forgets a session that has
-    /// expired.
+    /// Connects to the next of these members, and resumes the session if there is one. Forgets a
+    /// session that has expired.
     pub fn connect(&mut self, members: &[SocketAddr]) -> Result<Client, ConnectError> {
         let member = members.get(self.next % members.len().max(1));
         let address =

@@ -1,4 +1,5 @@
-//! A real S3 server: SeaweedFS with one bucket and static keys. Tests reach its objects with curl, apart from the product's client.
+//! A real S3 server: SeaweedFS with one bucket and static keys. Tests reach its objects with curl,
+//! apart from the product's client.
 
 use std::fs::{self, File};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
@@ -29,7 +30,8 @@ impl S3 {
         Self::start_on(Ipv4Addr::LOCALHOST.into())
     }
 
-    /// Starts a server whose S3 port is on this address of the machine, and waits until its empty bucket takes writes.
+    /// Starts a server whose S3 port is on this address of the machine, and waits until its empty
+    /// bucket takes writes.
     pub fn start_on(ip: IpAddr) -> Result<Self> {
         tools::need("curl", "curl")?;
         let dir = TempDir::with_prefix_in("s3-", tools::work_dir()?)?;
@@ -90,7 +92,8 @@ impl S3 {
         ]
     }
 
-    /// Suspends the server. Requests hang, and some are carried out after their sender has given up.
+    /// Suspends the server. Requests hang, and some are carried out after their sender has given
+    /// up.
     pub fn pause(&self) -> Result<()> {
         Ok(kill_process(Pid::from_child(&self.child), Signal::STOP)?)
     }

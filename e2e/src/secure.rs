@@ -1,5 +1,5 @@
-//! Puts any test or load behind TLS and SASL. An ensemble notes here how its addresses are protected, and our client looks that up.
-//! So the tests themselves need not know.
+//! Puts any test or load behind TLS and SASL. An ensemble notes here how its addresses are
+//! protected, and our client looks that up. So the tests themselves need not know.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -16,7 +16,8 @@ use crate::pki::{self, Authority};
 pub enum Protection {
     /// There is none.
     Plain,
-    /// Mutual TLS. The client port still takes plain connections, for four-letter words and other people's clients.
+    /// Mutual TLS. The client port still takes plain connections, for four-letter words and other
+    /// people's clients.
     Tls,
     /// The same, and DIGEST-MD5 inside it.
     TlsAndSasl,
@@ -37,7 +38,8 @@ impl Protection {
         std::env::var_os("ZK_E2E_SECURE").map_or(Self::Plain, |_| Self::TlsAndSasl)
     }
 
-    /// Writes the files for the server at `address` into `dir`, and returns its lines for `zoo.cfg`.
+    /// Writes the files for the server at `address` into `dir`, and returns its lines for
+    /// `zoo.cfg`.
     pub(crate) fn apply(self, dir: &Path, address: SocketAddr) -> Result<String> {
         static CA: LazyLock<Authority> =
             LazyLock::new(|| Authority::new("tests").expect("the system has random numbers"));

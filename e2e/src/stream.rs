@@ -24,7 +24,8 @@ struct Tls {
 }
 
 impl<S: Read + Write> Stream<S> {
-    /// Does the handshake with the server at `to`, if there is a configuration. The socket must be blocking.
+    /// Does the handshake with the server at `to`, if there is a configuration. The socket must be
+    /// blocking.
     pub fn new(mut socket: S, to: IpAddr, config: Option<Arc<ClientConfig>>) -> io::Result<Self> {
         let Some(config) = config else {
             return Ok(Self { socket, tls: None });
@@ -99,7 +100,8 @@ impl<S: Write> Write for Stream<S> {
     }
 }
 
-/// Lets rustls use a socket with the same system calls as a plain load, and notes if a read fills the buffer.
+/// Lets rustls use a socket with the same system calls as a plain load, and notes if a read fills
+/// the buffer.
 struct Plainly<'a, S>(&'a mut S, &'a mut bool);
 
 impl<S: Read> Read for Plainly<'_, S> {

@@ -1,8 +1,8 @@
-//! Provides the programs that the tests run: Apache ZooKeeper (from Maven), kazoo and Playwright (from pip), Chromium, and
-//! our own binaries (from cargo).
+//! Provides the programs that the tests run: Apache ZooKeeper (from Maven), kazoo and Playwright
+//! (from pip), Chromium, and our own binaries (from cargo).
 //!
-//! Missing programs are downloaded once into a cache folder. If that fails, the test fails; it is never
-//! skipped.
+//! Missing programs are downloaded once into a cache folder. If that fails, the test fails; it is
+//! never skipped.
 
 use std::fs::{self, File};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -25,8 +25,8 @@ const BROWSER: [&str; 2] = ["playwright==1.66.*", "axe-playwright-python==0.1.8"
 const DEPENDENCY_PLUGIN: &str =
     "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies";
 
-/// Group, artifact and version of the jars that Apache's server needs at run time. All but the first have the scope
-/// "provided" in its own pom.
+/// Group, artifact and version of the jars that Apache's server needs at run time. All but the
+/// first have the scope "provided" in its own pom.
 const APACHE_JARS: [[&str; 3]; 5] = [
     ["org.apache.zookeeper", "zookeeper", APACHE_VERSION],
     ["org.slf4j", "slf4j-simple", "2.0.13"],
@@ -63,7 +63,8 @@ pub fn apache_release(version: &str) -> Result<String> {
     class_path(&format!("apache-zookeeper-{version}"), &jars)
 }
 
-/// The Java class path of Curator's recipes, with Apache's client. Installs a compiler if it is missing.
+/// The Java class path of Curator's recipes, with Apache's client. Installs a compiler if it is
+/// missing.
 pub fn curator_class_path() -> Result<String> {
     curator_with(apache_version())
 }
@@ -106,8 +107,8 @@ pub fn python() -> Result<&'static Path> {
     once(&PYTHON, || environment("python", &[KAZOO])).map(PathBuf::as_path)
 }
 
-/// A Python interpreter with Playwright and axe-core. They drive the `chromium` on the path, which is installed if it
-/// is missing.
+/// A Python interpreter with Playwright and axe-core. They drive the `chromium` on the path, which
+/// is installed if it is missing.
 pub fn browser_python() -> Result<PathBuf> {
     need("chromium", "chromium")?;
     environment("browser", &BROWSER)
@@ -156,7 +157,8 @@ pub fn zke() -> Result<&'static Path> {
     once(&ZKE, || own_binary("ZKE", "zke")).map(PathBuf::as_path)
 }
 
-/// Builds our server with a bug of `node/core/src/mutant.rs`. It has a target folder of its own, so it replaces no other program.
+/// Builds our server with a bug of `node/core/src/mutant.rs`. It has a target folder of its own, so
+/// it replaces no other program.
 pub fn mutant(name: &str) -> Result<PathBuf> {
     let target = target_dir()?.join("mutant");
     say(format!("building zookeeper-node with the mutant {name}"));
@@ -196,7 +198,8 @@ pub fn test_porcupine() -> Result<()> {
     run(&mut go("test")?)
 }
 
-/// A command of Go in `e2e/porcupine`. Its flags are those of `e2e/bed/root`, so both share the compiled libraries.
+/// A command of Go in `e2e/porcupine`. Its flags are those of `e2e/bed/root`, so both share the
+/// compiled libraries.
 fn go(command: &str) -> Result<Command> {
     need("go", "golang-go")?;
     let mut go = Command::new("go");
@@ -228,7 +231,8 @@ pub fn prometheus() -> Result<PathBuf> {
     packaged("prometheus")
 }
 
-/// Debian's Alertmanager. It reads two templates from a fixed place. If they are missing, putting them there needs root.
+/// Debian's Alertmanager. It reads two templates from a fixed place. If they are missing, putting
+/// them there needs root.
 pub fn alertmanager() -> Result<PathBuf> {
     const TEMPLATES: &str = "share/prometheus/alertmanager";
     let program = packaged("prometheus-alertmanager")?.canonicalize()?;
@@ -246,16 +250,16 @@ pub fn alertmanager() -> Result<PathBuf> {
     Ok(program)
 }
 
-/// The folder for the servers' data and logs. It is in the target folder, on a disk and never in memory, so that fsync
-/// has its real cost.
+/// The folder for the servers' data and logs. It is in the target folder, on a disk and never in
+/// memory, so that fsync has its real cost.
 pub fn work_dir() -> Result<PathBuf> {
     let dir = target_dir()?.join("e2e");
     fs::create_dir_all(&dir)?;
     Ok(dir)
 }
 
-/// Checks that everything needed to inject faults is there: network namespaces, packet filters and loop mounts. Needs
-/// root. Installs the Debian packages of missing programs.
+/// Checks that everything needed to inject faults is there: network namespaces, packet filters and
+/// loop mounts. Needs root. Installs the Debian packages of missing programs.
 pub fn fault_tools() -> Result<()> {
     ensure!(
         rustix::process::geteuid().is_root(),
@@ -311,8 +315,8 @@ fn cargo(target: &Path) -> Command {
     cargo
         .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
         .env("CARGO_TARGET_DIR", target);
-    // Remove the variables that cargo sets for a test. With them, some build scripts would run again, and
-    // everything that depends on them would be rebuilt.
+    // Remove the variables that cargo sets for a test. With them, some build scripts would run
+    // again, and everything that depends on them would be rebuilt.
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
         if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
@@ -346,8 +350,8 @@ fn cache_dir() -> Result<PathBuf> {
     Ok(dir)
 }
 
-/// Runs `fill` unless an earlier call has completed it. A lock prevents two processes from filling the same folder at
-/// once.
+/// Runs `fill` unless an earlier call has completed it. A lock prevents two processes from filling
+/// the same folder at once.
 fn provision(dir: &Path, fill: impl FnOnce() -> Result<()>) -> Result<()> {
     let lock = File::create(dir.with_extension("lock"))?;
     lock.lock()?;
@@ -375,7 +379,8 @@ fn pom(jars: &[[&str; 3]]) -> String {
     )
 }
 
-/// Makes sure that `program` is installed. If it is missing, installs the Debian package, which needs root.
+/// Makes sure that `program` is installed. If it is missing, installs the Debian package, which
+/// needs root.
 pub fn need(program: &str, package: &str) -> Result<()> {
     if on_path(program) {
         return Ok(());
@@ -435,8 +440,8 @@ pub fn run(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// Like `OnceLock::get_or_init`, but `make` may fail. Two threads may run `make` at the same time; `provision` and
-/// cargo can cope with that.
+/// Like `OnceLock::get_or_init`, but `make` may fail. Two threads may run `make` at the same time;
+/// `provision` and cargo can cope with that.
 fn once<T>(cell: &'static OnceLock<T>, make: impl FnOnce() -> Result<T>) -> Result<&'static T> {
     if let Some(value) = cell.get() {
         return Ok(value);

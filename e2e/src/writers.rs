@@ -1,4 +1,5 @@
-//! Sessions that write without pause and log every acknowledgement, whatever happens to the servers.
+//! Sessions that write without pause and log every acknowledgement, whatever happens to the
+//! servers.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -195,7 +196,8 @@ impl<'a> Writer<'a> {
         connected.ok()
     }
 
-    /// Sends a batch of writes and one read, and logs the outcomes. After an error, the writer must reconnect.
+    /// Sends a batch of writes and one read, and logs the outcomes. After an error, the writer must
+    /// reconnect.
     fn write_batch(&mut self, client: &mut Client) -> std::io::Result<()> {
         self.batch += 1;
         let begun = Instant::now();
@@ -271,7 +273,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Determines the outcome of a write from its reply. Returns `None` if this server no longer serves the session.
+    /// Determines the outcome of a write from its reply. Returns `None` if this server no longer
+    /// serves the session.
     fn outcome(
         &mut self,
         number: u64,
@@ -353,8 +356,8 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// Stops the load, compares the members' trees and checks every acknowledgement. Returns the time at which the load
-/// ended, and the writers' logs.
+/// Stops the load, compares the members' trees and checks every acknowledgement. Returns the time
+/// at which the load ended, and the writers' logs.
 pub fn stop_and_check(writers: Writers, addresses: &[SocketAddr]) -> Result<(Instant, Vec<Log>)> {
     let end = Instant::now();
     let logs = writers.stop()?;

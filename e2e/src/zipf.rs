@@ -1,11 +1,13 @@
-//! A skewed choice of keys, as in YCSB: the key of rank `r` is chosen in proportion to `r^-0.99`, and the ranks are scattered over all keys.
-//! A draw reads a small table and calls no math function, because the load shares its cores with the servers.
+//! A skewed choice of keys, as in YCSB: the key of rank `r` is chosen in proportion to `r^-0.99`,
+//! and the ranks are scattered over all keys. A draw reads a small table and calls no math
+//! function, because the load shares its cores with the servers.
 
 /// Zipf's distribution over the keys `0..keys`.
 #[derive(Clone, Debug)]
 pub(crate) struct Zipf {
     keys: u64,
-    /// The ranks, with fractions, that divide all draws into [`SLOTS`] equal shares. Within a share, draws are spread evenly.
+    /// The ranks, with fractions, that divide all draws into [`SLOTS`] equal shares. Within a
+    /// share, draws are spread evenly.
     bounds: Vec<f64>,
 }
 

@@ -1,4 +1,5 @@
-//! Runs `zke` as a user would. It gets no variable of the test's own environment, so it finds no real keys or cluster.
+//! Runs `zke` as a user would. It gets no variable of the test's own environment, so it finds no
+//! real keys or cluster.
 
 use std::fs;
 use std::io::{Read, Write};

@@ -8,8 +8,9 @@
 //! | no answer | stay |
 //! | "no such name" | count only while the server is connected there: a stranger may get the address of a deleted pod |
 //!
-//! DNS can be half a minute behind a pod's new address. So a call with TLS also goes to where the server [was seen](Addresses::seen_at).
-//! Such an address lets nobody in: only the certificate proves who answers.
+//! DNS can be half a minute behind a pod's new address. So a call with TLS also goes to where the
+//! server [was seen](Addresses::seen_at). Such an address lets nobody in: only the certificate
+//! proves who answers.
 //!
 //! Nothing is kept on disk.
 
@@ -27,8 +28,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use zoo::network::{is_wildcard, literal};
 
-/// Looks up a host name, and blocks meanwhile. The list is empty if there is no such name; an error means that no answer came.
-/// The ports do not count: the type is for the scope of an IPv6 address.
+/// Looks up a host name, and blocks meanwhile. The list is empty if there is no such name; an error
+/// means that no answer came. The ports do not count: the type is for the scope of an IPv6 address.
 pub type Resolver = Arc<dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync>;
 
 /// The memory of addresses; see the module.
@@ -90,8 +91,9 @@ impl Addresses {
         }
     }
 
-    /// The host of a server that is `listed` so. With `reconfigEnabled`, the first leader's list becomes everybody's. If server 3
-    /// leads and calls itself `0.0.0.0`, the others keep the host that they had for it.
+    /// The host of a server that is `listed` so. With `reconfigEnabled`, the first leader's list
+    /// becomes everybody's. If server 3 leads and calls itself `0.0.0.0`, the others keep the host
+    /// that they had for it.
     pub(crate) fn host_of(&self, id: ServerId, listed: &str) -> String {
         let hosts = self.hosts.lock();
         let earlier = hosts.get(&id).filter(|_| is_wildcard(listed));
@@ -152,7 +154,8 @@ impl Addresses {
         });
     }
 
-    /// True if a lookup shows that a host has this address. It may have got it a moment ago, as a pod does at each start.
+    /// True if a lookup shows that a host has this address. It may have got it a moment ago, as a
+    /// pod does at each start.
     pub(crate) async fn confirms(self: &Arc<Self>, host: &str, address: IpAddr) -> bool {
         if self.until(host, |it| !it.is_pending).await.has(address) {
             return true;
@@ -179,7 +182,8 @@ impl Addresses {
         }
     }
 
-    /// Notes that the server of a host is connected at this address, for as long as the `Arc` lives.
+    /// Notes that the server of a host is connected at this address, for as long as the `Arc`
+    /// lives.
     pub(crate) fn note_connection(&self, host: &str, address: &Arc<IpAddr>) {
         self.names.send_modify(|names| {
             if let Some(name) = names.get_mut(host) {
@@ -262,7 +266,8 @@ impl Name {
     fn seen_at(&self) -> Option<IpAddr> {
         let mut seen = self.connections.iter().chain([&self.sighting]);
         let address = *seen.find_map(Weak::upgrade)?;
-        // Calls through a sidecar come from this machine, and a call back would reach this server itself.
+        // Calls through a sidecar come from this machine, and a call back would reach this server
+        // itself.
         let is_proxy = address.is_loopback() && !self.found.iter().any(|it| it.ip().is_loopback());
         (!is_proxy && !self.known().has(address)).then_some(address)
     }
@@ -296,7 +301,8 @@ impl Name {
     }
 }
 
-/// The [`Resolver`] of the system. The standard library does not tell an unknown name from a missing answer.
+/// The [`Resolver`] of the system. The standard library does not tell an unknown name from a
+/// missing answer.
 pub(crate) fn ask_the_system(host: &str) -> io::Result<Vec<SocketAddr>> {
     let entries = match dns_lookup::getaddrinfo(Some(host), None, None) {
         Ok(entries) => entries,

@@ -1,4 +1,5 @@
-//! The certificates that a server uses at this moment. They follow their files; connections that are open keep what they began with.
+//! The certificates that a server uses at this moment. They follow their files; connections that
+//! are open keep what they began with.
 
 use std::io::Read;
 use std::os::unix::fs::OpenOptionsExt;
@@ -104,8 +105,8 @@ impl Watched {
         !self.last_read.lock().is_in_use
     }
 
-    /// Takes up the files if their content has changed. Blocks while it reads them. Their times would tell less: Kubernetes swaps a
-    /// link to their folder.
+    /// Takes up the files if their content has changed. Blocks while it reads them. Their times
+    /// would tell less: Kubernetes swaps a link to their folder.
     pub(crate) fn reload(&self) {
         let contents = Contents::read(&self.stores);
         if contents == self.last_read.lock().contents {
@@ -133,7 +134,8 @@ impl Watched {
         };
     }
 
-    /// Keeps a valid certificate from being replaced by an expired one. Between servers, that would only show at the next election.
+    /// Keeps a valid certificate from being replaced by an expired one. Between servers, that would
+    /// only show at the next election.
     fn unless_worse(&self, new: Endpoint) -> Result<Endpoint, Problem> {
         if new.own.has_expired() && !self.current().own.has_expired() {
             let path = &self.stores.key_store.path;

@@ -14,7 +14,8 @@ use crate::storage::files::{Dir, RealFiles};
 use crate::storage::store::{self, StoreOptions};
 use crate::{disk, serve};
 
-/// Checks the data that `path` leads to, and gives each line of the report to `say`. Fails as a start would.
+/// Checks the data that `path` leads to, and gives each line of the report to `say`. Fails as a
+/// start would.
 pub fn check(
     path: &Path,
     log_dir: Option<&Path>,

@@ -66,7 +66,8 @@ fn repeat(shared: &Arc<Shared>, pause: Duration, work: impl Fn(&Shared) + Clone 
     });
 }
 
-/// Closes connections that have been silent for too long, and gives back the memory that the others no longer need.
+/// Closes connections that have been silent for too long, and gives back the memory that the others
+/// no longer need.
 fn watch_the_clock(shared: &Arc<Shared>) {
     let idle = shared.clone();
     tokio::spawn(async move {
@@ -90,8 +91,8 @@ fn watch_the_clock(shared: &Arc<Shared>) {
     });
 }
 
-/// Follows the keys that the operator learns only after a pod has started. They stay while the file cannot
-/// be read, which the thread for the log level reports.
+/// Follows the keys that the operator learns only after a pod has started. They stay while the file
+/// cannot be read, which the thread for the log level reports.
 async fn follow_keys(zoo_cfg: PathBuf, report: Report) {
     let mut last = config::Live::default();
     loop {

@@ -1,5 +1,5 @@
-//! The driver's disk: the log with its thread, the snapshots with theirs, and the epochs. The order of requests is
-//! decided in [`node_core::server`].
+//! The driver's disk: the log with its thread, the snapshots with theirs, and the epochs. The order
+//! of requests is decided in [`node_core::server`].
 
 mod notes;
 mod snapshots;
@@ -62,7 +62,8 @@ pub fn store_options(config: &Config, tree: TreeOptions) -> StoreOptions {
     };
     // A site lists none of its home's voters.
     let others = config.quorum.as_ref().is_some_and(is_other) || config.site_dir().is_some();
-    // The only voter may have told new voters of the commit, and crashed before it saved their list.
+    // The only voter may have told new voters of the commit, and crashed before it saved their
+    // list.
     let may_have_others = !others
         && config
             .quorum
@@ -88,7 +89,8 @@ pub fn store_options(config: &Config, tree: TreeOptions) -> StoreOptions {
     }
 }
 
-/// Flushes the epoch files, for Apache's servers. This server relies on its marks, so a failure does no harm.
+/// Flushes the epoch files, for Apache's servers. This server relies on its marks, so a failure
+/// does no harm.
 fn flush_epochs(dirs: &DataDirs) {
     if let Err(error) = epoch::flush_shown(dirs.snap_dir()) {
         tracing::warn!(%error, "could not flush acceptedEpoch and currentEpoch; nothing is lost, because zookeeper-node.marks has the epochs");
@@ -115,8 +117,8 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Starts to keep data on a server that has kept none so far. Files from an earlier life do not count: the peer
-    /// saves a snapshot before anything else.
+    /// Starts to keep data on a server that has kept none so far. Files from an earlier life do not
+    /// count: the peer saves a snapshot before anything else.
     pub fn open(shared: &Arc<Shared>, report: &Report) -> Result<Self, StorageError> {
         let config = &shared.config;
         let (data, log) = (&config.data_dir, &config.data_log_dir);
@@ -199,7 +201,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Flushes the epoch files once the election is over, so that the election need not wait for that.
+    /// Flushes the epoch files once the election is over, so that the election need not wait for
+    /// that.
     pub fn flush_epochs_if_due(&mut self) {
         let is_due = |at: &mut Instant| at.elapsed() >= limits::EPOCH_FILES_FLUSH;
         if self.epochs_unflushed.take_if(is_due).is_some() {
@@ -208,7 +211,8 @@ impl Disk {
         }
     }
 
-    /// Carries out a request to the log. Appends wait for [`submit`](Self::submit), or for a request of another kind.
+    /// Carries out a request to the log. Appends wait for [`submit`](Self::submit), or for a
+    /// request of another kind.
     pub fn carry_out(&mut self, command: LogCommand) {
         if !matches!(command, LogCommand::Append(_)) {
             self.submit();
@@ -228,7 +232,8 @@ impl Disk {
         self.append_bytes
     }
 
-    /// Passes the waiting appends to the log's thread. If it got them one by one, it would flush the first one alone.
+    /// Passes the waiting appends to the log's thread. If it got them one by one, it would flush
+    /// the first one alone.
     pub fn submit(&mut self) {
         if !self.appends.is_empty() {
             self.log.append(std::mem::take(&mut self.appends));

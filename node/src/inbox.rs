@@ -75,7 +75,8 @@ pub enum Received {
     Spooled(Spool, Option<QuorumConfig>),
 }
 
-/// Sends messages to the driver. If that is gone, the process is about to end, and a lost message does not matter.
+/// Sends messages to the driver. If that is gone, the process is about to end, and a lost message
+/// does not matter.
 #[derive(Clone, Debug)]
 pub struct Report(mpsc::UnboundedSender<Message>);
 

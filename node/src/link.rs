@@ -1,8 +1,9 @@
 //! The sending side of a connection between learner and leader.
 //!
-//! The driver appends packets to the queue, and a writer task sends them. A snapshot in the queue is read from the tree
-//! piece by piece while it is sent, and later packets wait behind it. Once a learner is far behind, the queue only
-//! names its transactions, and the writer takes them from the log.
+//! The driver appends packets to the queue, and a writer task sends them. A snapshot in the queue
+//! is read from the tree piece by piece while it is sent, and later packets wait behind it. Once a
+//! learner is far behind, the queue only names its transactions, and the writer takes them from the
+//! log.
 
 pub(crate) mod feed;
 pub(crate) mod logged;
@@ -28,7 +29,8 @@ use logged::{LogFeed, Pieces, Run};
 /// String that follows the tree in a SNAP stream.
 pub(super) const SIGNATURE: &str = "BenWasHere";
 
-/// The data for a learner that is far behind: a DIFF from the log if that can be had, and otherwise a snapshot.
+/// The data for a learner that is far behind: a DIFF from the log if that can be had, and otherwise
+/// a snapshot.
 pub struct CatchUp {
     /// The zxid for the SNAP packet.
     pub zxid: Zxid,
@@ -56,7 +58,8 @@ enum Segment {
     Backlog(BacklogReader),
 }
 
-/// Queue of a link. Bytes are counted from the beginning of the connection, without those of snapshots.
+/// Queue of a link. Bytes are counted from the beginning of the connection, without those of
+/// snapshots.
 #[derive(Default)]
 struct Queue {
     segments: VecDeque<Segment>,
@@ -70,10 +73,12 @@ struct Queue {
     proposed: VecDeque<(Zxid, u64)>,
     /// End of the last packet that is committed.
     committed: u64,
-    /// The bytes of snapshots that were sent. A link that carries all writes may have fallen behind by that much meanwhile.
+    /// The bytes of snapshots that were sent. A link that carries all writes may have fallen behind
+    /// by that much meanwhile.
     exempt: usize,
     closing: bool,
-    /// An empty buffer that was sent before. A new one would be copied several times while it grows.
+    /// An empty buffer that was sent before. A new one would be copied several times while it
+    /// grows.
     spare: BytesMut,
 }
 
@@ -118,8 +123,9 @@ impl Queue {
         }
     }
 
-    /// The bytes that are committed and that the learner has not received. Uncommitted proposals do not count: they are in memory
-    /// anyway, and giving up the learner for them could cost the leader its quorum.
+    /// The bytes that are committed and that the learner has not received. Uncommitted proposals do
+    /// not count: they are in memory anyway, and giving up the learner for them could cost the
+    /// leader its quorum.
     fn lag(&self) -> usize {
         self.committed.saturating_sub(self.taken) as usize
     }
@@ -146,8 +152,8 @@ impl std::fmt::Debug for Link {
 }
 
 impl Link {
-    /// Queues a packet. Returns false if the other side is too far behind; the link must then be closed. Nothing is
-    /// sent before [`wake`](Self::wake).
+    /// Queues a packet. Returns false if the other side is too far behind; the link must then be
+    /// closed. Nothing is sent before [`wake`](Self::wake).
     pub fn push(&self, packet: &Packet, allowed: Lag) -> bool {
         let mut queue = self.queue.lock();
         match packet.around_transaction(limits::LINK_SHARED_BYTES) {
@@ -193,8 +199,9 @@ impl Link {
         self.changed.notify_one();
     }
 
-    /// Closes the connection once the queue has been sent, except for a snapshot or the log, and what follows. Those are of no use
-    /// to a learner that must connect again, and it would go on reading them for minutes.
+    /// Closes the connection once the queue has been sent, except for a snapshot or the log, and
+    /// what follows. Those are of no use to a learner that must connect again, and it would go on
+    /// reading them for minutes.
     pub fn close(&self) {
         let mut queue = self.queue.lock();
         queue.closing = true;
@@ -214,8 +221,8 @@ impl Link {
     }
 }
 
-/// Sends what is queued, until the link is closed or the connection breaks. Calls `progress` after each piece of a
-/// snapshot.
+/// Sends what is queued, until the link is closed or the connection breaks. Calls `progress` after
+/// each piece of a snapshot.
 pub(super) async fn transmit(
     mut stream: impl AsyncWrite + Unpin,
     link: Arc<Link>,
@@ -228,11 +235,13 @@ pub(super) async fn transmit(
             false => tracing::debug!(%error, "cannot write to a quorum connection"),
         }
     }
-    // Only the sending side ends. The other server then closes, and the reader notices that. So it does if this fails.
+    // Only the sending side ends. The other server then closes, and the reader notices that. So it
+    // does if this fails.
     let _ = stream.shutdown().await;
 }
 
-/// Writes all bytes. Without the flush, TLS would keep those that a full socket has not taken until the next write.
+/// Writes all bytes. Without the flush, TLS would keep those that a full socket has not taken until
+/// the next write.
 pub(super) async fn send(
     stream: &mut (impl AsyncWrite + Unpin + ?Sized),
     bytes: &[u8],

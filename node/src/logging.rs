@@ -1,7 +1,8 @@
 //! The server's log. Its level follows the key `logLevel` in `zoo.cfg` while the server runs.
 //!
-//! Standard error can block for good, as when a container runtime or the journal hangs. So one thread writes to it, and all others
-//! only add their lines to a queue. Whoever ends or replaces the process calls [`flush`] first.
+//! Standard error can block for good, as when a container runtime or the journal hangs. So one
+//! thread writes to it, and all others only add their lines to a queue. Whoever ends or replaces
+//! the process calls [`flush`] first.
 
 mod queue;
 
@@ -28,7 +29,8 @@ static QUEUE: Queue = Queue::new(limits::LOG_OUTPUT_BYTES);
 /// True if the thread runs that writes the queue.
 static IS_STARTED: AtomicBool = AtomicBool::new(false);
 
-/// Starts the log of this process, and a thread that follows `zoo_cfg`. A file can hang, so no other work waits for that thread.
+/// Starts the log of this process, and a thread that follows `zoo_cfg`. A file can hang, so no
+/// other work waits for that thread.
 pub fn start(zoo_cfg: &Path) -> anyhow::Result<()> {
     start_writing()?;
     let zoo_cfg = zoo_cfg.to_owned();
@@ -76,7 +78,8 @@ pub fn say(line: &str) {
     }
 }
 
-/// Waits until the log is written, but no longer than `FLUSH_TIME`. A slow reader gets the last lines rather than the next ones.
+/// Waits until the log is written, but no longer than `FLUSH_TIME`. A slow reader gets the last
+/// lines rather than the next ones.
 pub fn flush() {
     if !QUEUE.wait_until_written(FLUSH_TIME / 2) {
         QUEUE.keep_newest(LAST_WORDS_BYTES);
@@ -140,7 +143,8 @@ fn log_panic(panic: &PanicHookInfo<'_>) {
     QUEUE.wait_until_written(PANIC_TIME);
 }
 
-/// Libraries stay at `info`, because their details may show what a connection carries. This module is heard at any level.
+/// Libraries stay at `info`, because their details may show what a connection carries. This module
+/// is heard at any level.
 fn filter_for(level: Option<Level>) -> EnvFilter {
     let filter = match level {
         Some(level) => {

@@ -15,13 +15,14 @@ use node::{container, logging, threads};
 use node_core::peer::history_state::HistoryState;
 use tikv_jemallocator::Jemalloc;
 
-/// A server allocates many small objects that live briefly. In the benchmark of `create`, the system's allocator took clearly
-/// more CPU time. A thread of its own gives free memory back to the system, which can take longer than a batch of the driver may.
-/// Its settings are in `jemalloc.c`.
+/// A server allocates many small objects that live briefly. In the benchmark of `create`, the
+/// system's allocator took clearly more CPU time. A thread of its own gives free memory back to the
+/// system, which can take longer than a batch of the driver may. Its settings are in `jemalloc.c`.
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 
-/// One server of a ZooKeeper ensemble: speaks Apache ZooKeeper's protocols, reads its configuration and its data.
+/// One server of a ZooKeeper ensemble: speaks Apache ZooKeeper's protocols, reads its configuration
+/// and its data.
 #[derive(Parser)]
 #[command(name = "zookeeper-node", version, about = ABOUT, after_help = EXAMPLE)]
 struct Arguments {
@@ -33,35 +34,41 @@ struct Arguments {
 enum Command {
     /// Run one server, until SIGTERM or Ctrl-C.
     ///
-    /// ZOO_CFG is a configuration file as Apache ZooKeeper reads it. A server of an ensemble needs one line
-    /// `server.N=host:2888:3888[:observer]` for each server, and its own number N in the file `myid` in its dataDir.
-    /// Without server lines it runs standalone. A server that is told to stop serves on for shutdownDelayMs, lets its
-    /// clients go, and hands over if it leads. A second signal skips the delay.
+    /// ZOO_CFG is a configuration file as Apache ZooKeeper reads it. A server of an ensemble needs
+    /// one line `server.N=host:2888:3888[:observer]` for each server, and its own number N in the
+    /// file `myid` in its dataDir. Without server lines it runs standalone. A server that is told
+    /// to stop serves on for shutdownDelayMs, lets its clients go, and hands over if it leads. A
+    /// second signal skips the delay.
     #[command(after_help = SERVE_HELP)]
     Serve {
         /// The configuration file.
         #[arg(value_name = "ZOO_CFG")]
         zoo_cfg: PathBuf,
-        /// Keep a copy of ZOO_CFG in DIR/conf and write membership changes there, so that ZOO_CFG may be read-only.
+        /// Keep a copy of ZOO_CFG in DIR/conf and write membership changes there, so that ZOO_CFG
+        /// may be read-only.
         #[arg(long, value_name = "DIR")]
         home: Option<PathBuf>,
-        /// This server's number. Written to myid if that is missing; the dataDir of another server is refused.
+        /// This server's number. Written to myid if that is missing; the dataDir of another server
+        /// is refused.
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i64).range(0..))]
         id: Option<i64>,
     },
     /// Tell what a start would do with a stopped server's data. Changes nothing.
     #[command(after_help = CHECK_HELP)]
     Check {
-        /// The server's dataDir, or version-2 in it, or its zoo.cfg. Only zoo.cfg tells the settings and the other voters.
+        /// The server's dataDir, or version-2 in it, or its zoo.cfg. Only zoo.cfg tells the
+        /// settings and the other voters.
         #[arg(value_name = "DIR|ZOO_CFG")]
         path: PathBuf,
         /// The server's dataLogDir, if the log has a directory of its own.
         #[arg(long, value_name = "DIR")]
         log_dir: Option<PathBuf>,
     },
-    /// Ask a server whether it serves clients: exit code 0 if it leads, follows, observes or runs standalone.
+    /// Ask a server whether it serves clients: exit code 0 if it leads, follows, observes or runs
+    /// standalone.
     ///
-    /// Sends the word srvr, which every server answers regardless of its whitelist. A server that is shutting down is not ready.
+    /// Sends the word srvr, which every server answers regardless of its whitelist. A server that
+    /// is shutting down is not ready.
     #[command(after_help = PROBE_HELP)]
     Ready {
         /// Its client port.
@@ -77,7 +84,8 @@ enum Command {
         #[arg(value_name = "ADDRESS", default_value = CLIENT_PORT, value_parser = address)]
         address: String,
     },
-    /// Do the work of the scripts in the images that replace the official one, Bitnami's and Confluent's.
+    /// Do the work of the scripts in the images that replace the official one, Bitnami's and
+    /// Confluent's.
     #[command(subcommand, after_help = IMAGE_HELP)]
     Image(Script),
     /// Print the script that completes this program's commands in a shell.
@@ -175,7 +183,8 @@ fn fail(error: &anyhow::Error) -> ExitCode {
     ExitCode::from(code(error))
 }
 
-/// Replaces this process by one with the environment that it lacks, if that is the error. Otherwise returns the error.
+/// Replaces this process by one with the environment that it lacks, if that is the error. Otherwise
+/// returns the error.
 fn start_again(error: anyhow::Error) -> anyhow::Error {
     let Some(ConfigError::Environment(needed)) = error.downcast_ref() else {
         return error;
@@ -191,7 +200,8 @@ fn start_again(error: anyhow::Error) -> anyhow::Error {
     error.context(format!("cannot start again ({failure})"))
 }
 
-/// Exit code: 2 if the configuration must change, 3 if the storage is damaged, 1 if another start may help.
+/// Exit code: 2 if the configuration must change, 3 if the storage is damaged, 1 if another start
+/// may help.
 fn code(error: &anyhow::Error) -> u8 {
     let storage = |error: &StorageError| if error.is_damage() { 3 } else { 1 };
     for cause in error.chain() {
@@ -246,7 +256,8 @@ fn address(text: &str) -> Result<String, String> {
     }
 }
 
-/// Joins an error and its causes into one line. Some errors already contain their cause; it is not repeated.
+/// Joins an error and its causes into one line. Some errors already contain their cause; it is not
+/// repeated.
 fn in_words(error: &anyhow::Error) -> String {
     let mut words = String::new();
     for cause in error.chain().map(ToString::to_string) {

@@ -33,7 +33,8 @@ impl Counter {
     }
 }
 
-/// The sum and the extremes of some values. These are in thousandths of their unit, and the unit of times is a millisecond.
+/// The sum and the extremes of some values. These are in thousandths of their unit, and the unit of
+/// times is a millisecond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Totals {
     pub(crate) count: u64,
@@ -101,7 +102,8 @@ impl Totals {
 
 const BUCKETS: usize = 90;
 
-/// The upper bounds of the buckets: 10, 12, 15, 20 and so on, ten for each power of ten. The last bucket has all the rest.
+/// The upper bounds of the buckets: 10, 12, 15, 20 and so on, ten for each power of ten. The last
+/// bucket has all the rest.
 pub(crate) const BOUNDS: [u64; BUCKETS] = {
     let (mut bounds, mut at) = ([0; BUCKETS], 0);
     while at < BUCKETS {
@@ -125,7 +127,8 @@ pub(crate) struct Spread {
     /// The values since `srst`.
     pub(crate) since_reset: Totals,
     pub(crate) buckets: [u64; BUCKETS],
-    /// The buckets at the start of the previous and of the current period, and the largest value in each.
+    /// The buckets at the start of the previous and of the current period, and the largest value in
+    /// each.
     periods: [([u64; BUCKETS], u64); 2],
     period_began: Option<Instant>,
     /// Tells which thread has the last of the values that were [merged](Distribution::merge).
@@ -232,7 +235,8 @@ impl Spread {
         self.periods[0].1.max(self.periods[1].1) as f64 / 1000.0
     }
 
-    /// The value that this share of the recent ones does not exceed, up to a third too high. `None` if there are none.
+    /// The value that this share of the recent ones does not exceed, up to a third too high. `None`
+    /// if there are none.
     pub(crate) fn quantile(&self, share: f64) -> Option<f64> {
         let recent = self.buckets.iter().zip(self.periods[0].0);
         let recent = recent.map(|(now, before)| now - before);

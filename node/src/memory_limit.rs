@@ -1,4 +1,5 @@
-//! The memory that this process may use: the limit of its control group, or else all of the machine.
+//! The memory that this process may use: the limit of its control group, or else all of the
+//! machine.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -13,10 +14,12 @@ pub(crate) fn of_system(files: &dyn FileSystem) -> io::Result<usize> {
     Ok(saturated(limit.unwrap_or(u64::MAX).min(of_machine())))
 }
 
-/// The buffers of sockets that count against the limit. Only version 2 of control groups charges them. This blocks.
+/// The buffers of sockets that count against the limit. Only version 2 of control groups charges
+/// them. This blocks.
 pub(crate) fn in_sockets(files: &dyn FileSystem) -> io::Result<usize> {
     let groups = read(files, Path::new("/proc/self/cgroup"))?;
-    // A container may see its own group at the top, whatever the path says. The machine's top has no `memory.max`.
+    // A container may see its own group at the top, whatever the path says. The machine's top has
+    // no `memory.max`.
     for group in [own_group(&groups, ""), Path::new("")] {
         let dir = Path::new("/sys/fs/cgroup").join(group);
         if !read(files, &dir.join("memory.max"))?.is_empty() {
@@ -55,8 +58,9 @@ fn of_machine() -> u64 {
     8 << 30
 }
 
-/// The lowest limit of a process's control group and of those above it, in either version. `groups` has lines of the
-/// form `ID:CONTROLLERS:PATH`. A container may see its own group at the top, whatever the path says.
+/// The lowest limit of a process's control group and of those above it, in either version. `groups`
+/// has lines of the form `ID:CONTROLLERS:PATH`. A container may see its own group at the top,
+/// whatever the path says.
 fn of_groups(files: &dyn FileSystem, mount: &Path, groups: &str) -> io::Result<Option<u64>> {
     let mut limits = Vec::new();
     for (controller, file) in [
@@ -82,7 +86,8 @@ fn own_group<'a>(groups: &'a str, controller: &str) -> &'a Path {
     Path::new(own.unwrap_or_default())
 }
 
-/// A short file of the kernel; empty if this process has none. Other errors, such as too many open files, must not lift a limit.
+/// A short file of the kernel; empty if this process has none. Other errors, such as too many open
+/// files, must not lift a limit.
 fn read(files: &dyn FileSystem, path: &Path) -> io::Result<String> {
     let mut bytes = [0; 16 * 1024];
     let read = files

@@ -154,7 +154,8 @@ async fn bind_all(
     Ok(listeners)
 }
 
-/// Opens a port. Retries up to `retries` times, once a second, because a predecessor may still hold the port.
+/// Opens a port. Retries up to `retries` times, once a second, because a predecessor may still hold
+/// the port.
 async fn bind(
     shared: &Shared,
     address: &HostPort,

@@ -1,4 +1,5 @@
-//! `zookeeper-node ready` and `alive`: one question to a server's client port, for probes and scripts.
+//! `zookeeper-node ready` and `alive`: one question to a server's client port, for probes and
+//! scripts.
 //!
 //! Uses nothing else of the server: a probe runs every few seconds, and must start and end at once.
 
@@ -18,14 +19,16 @@ const ANSWER_BYTES: usize = 64 * 1024;
 /// Question of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// Does it serve clients? It does if it leads, follows, observes or runs standalone, and was not told to stop.
-    /// A voter must also have its vote, because a rolling restart takes the next one down then. At a site, reads are enough.
+    /// Does it serve clients? It does if it leads, follows, observes or runs standalone, and was
+    /// not told to stop. A voter must also have its vote, because a rolling restart takes the next
+    /// one down then. At a site, reads are enough.
     Ready,
     /// Does it answer at all? It need not have a leader.
     Alive,
 }
 
-/// Asks the server at `address`, a `HOST:PORT`. Returns its mode, or `alive`. The error is one line.
+/// Asks the server at `address`, a `HOST:PORT`. Returns its mode, or `alive`. The error is one
+/// line.
 pub fn ask(question: Question, address: &str, timeout: Duration) -> Result<String, String> {
     let word = match question {
         Question::Ready => "srvr",

@@ -1,5 +1,5 @@
-//! Promotes a running standby. When its `zoo.cfg` asks for that, it stops and starts again in the same process. That
-//! needs no second way to read settings.
+//! Promotes a running standby. When its `zoo.cfg` asks for that, it stops and starts again in the
+//! same process. That needs no second way to read settings.
 
 use std::path::PathBuf;
 
@@ -27,7 +27,8 @@ impl Promotion {
     }
 }
 
-/// The future completes when a file that is a standby's at this call has become that of a promoted server.
+/// The future completes when a file that is a standby's at this call has become that of a promoted
+/// server.
 pub(crate) fn watch(zoo_cfg: PathBuf) -> (impl Future<Output = ()>, Promotion) {
     let is_ordered = Arc::new(AtomicBool::new(false));
     let promotion = Promotion(is_ordered.clone());

@@ -1,4 +1,5 @@
-//! Starts a server again in the same process. That is much faster than a new container, and needs no supervisor.
+//! Starts a server again in the same process. That is much faster than a new container, and needs
+//! no supervisor.
 
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -17,7 +18,8 @@ pub(crate) struct Diverged {
 
 /// Replaces this process by a new start of its program. Returns only if that fails.
 ///
-/// A repair is over before Prometheus has scraped the count of `mismatches`. So the new start goes on with it, and the alert fires.
+/// A repair is over before Prometheus has scraped the count of `mismatches`. So the new start goes
+/// on with it, and the alert fires.
 pub(crate) fn start_again(mismatches: u64) -> io::Error {
     let exec = |program| {
         Command::new(program)

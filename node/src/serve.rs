@@ -70,13 +70,15 @@ const _: () = {
 pub struct Call {
     /// The configuration file.
     pub zoo_cfg: PathBuf,
-    /// Directory for a writable copy of the configuration; `None` if the server may write to `zoo_cfg` itself.
+    /// Directory for a writable copy of the configuration; `None` if the server may write to
+    /// `zoo_cfg` itself.
     pub home: Option<PathBuf>,
     /// The server's number; with it, the file `myid` may be missing.
     pub id: Option<i64>,
 }
 
-/// Reads the configuration and runs the server until a signal or an error ends it. The clients' tasks run on `workers`.
+/// Reads the configuration and runs the server until a signal or an error ends it. The clients'
+/// tasks run on `workers`.
 pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     // A container's first process receives only those signals that it handles.
     let mut signals = Signals::listen()?;
@@ -110,7 +112,8 @@ pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     }
 }
 
-/// Like [`serve`], but keeps its data in any file system, and runs until `stop` completes or an error ends it.
+/// Like [`serve`], but keeps its data in any file system, and runs until `stop` completes or an
+/// error ends it.
 pub async fn serve_on(
     call: Call,
     files: Arc<dyn FileSystem>,
@@ -166,8 +169,8 @@ async fn run(
     }
 }
 
-/// Does everything that comes before the first message. The returned [`Home`] keeps its directory locked as long as
-/// the server runs. If the disk is too full to start, waits and retries.
+/// Does everything that comes before the first message. The returned [`Home`] keeps its directory
+/// locked as long as the server runs. If the disk is too full to start, waits and retries.
 async fn start(
     call: Call,
     files: Arc<dyn FileSystem>,
@@ -356,9 +359,10 @@ fn ensemble(config: &Config) -> anyhow::Result<Ensemble> {
     })
 }
 
-/// Corrects the addresses in the configuration that the history holds. If an ensemble's data was moved to other
-/// machines, the new server list counts: it has no version, and the history still names the old machines. During a
-/// reconfiguration the proposed configuration counts, which this server has noted.
+/// Corrects the addresses in the configuration that the history holds. If an ensemble's data was
+/// moved to other machines, the new server list counts: it has no version, and the history still
+/// names the old machines. During a reconfiguration the proposed configuration counts, which this
+/// server has noted.
 fn find_addresses(peer: &mut Recovered, listed: &QuorumConfig, proposed: Option<&QuorumConfig>) {
     let Some(held) = &mut peer.last_seen_config else {
         return;
@@ -370,8 +374,9 @@ fn find_addresses(peer: &mut Recovered, listed: &QuorumConfig, proposed: Option<
     }
 }
 
-/// Reads the configuration that was proposed before the server stopped. It tells where the servers are, and whether
-/// an observer that is to keep no data may have some on disk. It does not tell who votes; the history does.
+/// Reads the configuration that was proposed before the server stopped. It tells where the servers
+/// are, and whether an observer that is to keep no data may have some on disk. It does not tell who
+/// votes; the history does.
 fn proposed_config(config: &Config) -> Result<Option<QuorumConfig>, StorageError> {
     let text = config
         .quorum
@@ -553,7 +558,8 @@ impl Loaded {
     }
 }
 
-/// Raises the limit of open files to the highest that the system allows, because each client needs one.
+/// Raises the limit of open files to the highest that the system allows, because each client needs
+/// one.
 fn raise_open_files() {
     let mut files = getrlimit(Resource::Nofile);
     // macOS names no maximum, but refuses more than this.

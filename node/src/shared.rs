@@ -1,6 +1,7 @@
 //! State that the driver, the connections and the disk share: above all the replica.
 //!
-//! Lock order: replica, then watches, then a connection's outbox. Only the driver changes the replica.
+//! Lock order: replica, then watches, then a connection's outbox. Only the driver changes the
+//! replica.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -43,7 +44,8 @@ const SNAPSHOT_NODES: usize = 256;
 pub struct Shared {
     /// The configuration that was read at the start.
     pub config: Config,
-    /// The `zoo.cfg` that the server was given, in which it follows some keys. With `--home`, `config` comes from a copy.
+    /// The `zoo.cfg` that the server was given, in which it follows some keys. With `--home`,
+    /// `config` comes from a copy.
     pub(crate) given_file: PathBuf,
     /// The certificates for TLS.
     pub certificates: Certificates,
@@ -61,10 +63,11 @@ pub struct Shared {
     pub watches: Mutex<WatchTable>,
     /// Connections of clients that have a session, or are about to get one.
     pub connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
-    /// Connections that have sent a four-letter word. If memory is short, they are closed before any session.
+    /// Connections that have sent a four-letter word. If memory is short, they are closed before
+    /// any session.
     pub word_callers: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
-    /// Clients that were heard since the driver last asked, on connections that have ended. The driver may answer many pings
-    /// of its leader before it learns of that end.
+    /// Clients that were heard since the driver last asked, on connections that have ended. The
+    /// driver may answer many pings of its leader before it learns of that end.
     pub last_touches: Mutex<Vec<SessionTimeout>>,
     /// True if clients are served.
     pub serving: AtomicBool,
@@ -109,8 +112,9 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Notes how much memory of one kind a connection holds now. If all connections hold too much together, closes
-    /// those that hold the most. The caller must not hold the lock of an outbox or of the connections.
+    /// Notes how much memory of one kind a connection holds now. If all connections hold too much
+    /// together, closes those that hold the most. The caller must not hold the lock of an outbox or
+    /// of the connections.
     pub fn count_memory(&self, connection: &Connection, part: Part, bytes: usize) {
         if self.memory.note(&connection.held, part, bytes) {
             return;
@@ -194,14 +198,15 @@ impl Shared {
         replica.confine(self.config.access.confinement);
     }
 
-    /// Replaces the replica. Snapshots of the old one end. That one can hold millions of nodes, so another thread frees
-    /// its memory.
+    /// Replaces the replica. Snapshots of the old one end. That one can hold millions of nodes, so
+    /// another thread frees its memory.
     pub fn replace_replica(&self, replica: Replica) {
         let old = self.swap_replica(replica);
         tokio::task::spawn_blocking(move || drop(old));
     }
 
-    /// Empties the replica, so that the next one can be built in its memory. No client may be served. This blocks.
+    /// Empties the replica, so that the next one can be built in its memory. No client may be
+    /// served. This blocks.
     pub(crate) fn free_replica(&self) {
         drop(self.take_replica());
     }
@@ -235,8 +240,9 @@ impl Shared {
     }
 }
 
-/// The time until which a server may answer from its own replica. A server that was suspended may have lost its
-/// ensemble without knowing. So its clients' requests wait until it has heard its leader or, if it leads, a quorum.
+/// The time until which a server may answer from its own replica. A server that was suspended may
+/// have lost its ensemble without knowing. So its clients' requests wait until it has heard its
+/// leader or, if it leads, a quorum.
 #[derive(Debug)]
 pub struct Freshness {
     started: Instant,
@@ -281,13 +287,15 @@ impl Freshness {
         }
     }
 
-    /// Completes at the next renewal. Must be called before [`is_fresh`](Self::is_fresh), so as to miss none.
+    /// Completes at the next renewal. Must be called before [`is_fresh`](Self::is_fresh), so as to
+    /// miss none.
     pub fn renewed(&self) -> impl Future<Output = ()> {
         self.renewed.notified()
     }
 }
 
-/// Places for those who read snapshots and the log. They are separate, so that stalled snapshots do not stop a backup.
+/// Places for those who read snapshots and the log. They are separate, so that stalled snapshots do
+/// not stop a backup.
 pub struct Readers {
     pub(crate) snapshots: Arc<Semaphore>,
     pub(crate) log: Arc<Semaphore>,
@@ -312,8 +320,8 @@ pub struct ActiveSnapshot {
 }
 
 impl ActiveSnapshot {
-    /// Appends the next piece, and returns true if it was the last. `None` if the replica was replaced, or has changed
-    /// so much faster than it was read that this snapshot was given up.
+    /// Appends the next piece, and returns true if it was the last. `None` if the replica was
+    /// replaced, or has changed so much faster than it was read that this snapshot was given up.
     pub fn chunk(&self, piece: &mut Vec<u8>) -> Option<bool> {
         let replica = self.shared.replica.read();
         let is_current = self.shared.generation.load(Ordering::Relaxed) == self.generation
@@ -328,7 +336,8 @@ impl ActiveSnapshot {
             && replica.tree().is_snapshot_urgent(self.id)
     }
 
-    /// Starts the snapshot again, with what the same replica holds now. `None` if the replica was replaced.
+    /// Starts the snapshot again, with what the same replica holds now. `None` if the replica was
+    /// replaced.
     pub fn again(&self) -> Option<Self> {
         let again = self.shared.begin_snapshot();
         (again.generation == self.generation).then_some(again)

@@ -26,7 +26,8 @@ impl Signals {
     }
 }
 
-/// Keeps SIGHUP from ending the process. The scripts of logrotate send it, but the audit log finds its new file by itself.
+/// Keeps SIGHUP from ending the process. The scripts of logrotate send it, but the audit log finds
+/// its new file by itself.
 pub(crate) fn survive_hangups() -> std::io::Result<()> {
     let mut hangups = signal(SignalKind::hangup())?;
     tokio::spawn(async move {

@@ -1,5 +1,5 @@
-//! What a server knows about sites: at home, who may call and who has; at a site, how far home is ahead. It only keeps the facts.
-//! `net/sites` makes and takes the calls.
+//! What a server knows about sites: at home, who may call and who has; at a site, how far home is
+//! ahead. It only keeps the facts. `net/sites` makes and takes the calls.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -37,7 +37,8 @@ impl Visits {
 #[derive(Debug)]
 pub(crate) struct Home {
     reception: Reception,
-    /// The last answer that admitted this server: its time, home's zxid, and the transactions that this server lacked.
+    /// The last answer that admitted this server: its time, home's zxid, and the transactions that
+    /// this server lacked.
     heard: Option<(Instant, Zxid, u64)>,
     /// Home's zxids that this server has yet to reach, each with its time.
     ahead: VecDeque<(Instant, Zxid)>,

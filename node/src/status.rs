@@ -14,8 +14,9 @@ use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
 
-/// Text after "Zookeeper version:". Clients parse the first three numbers, and scanners look up advisories by them.
-/// They name the newest 3.9 whose advisories all have a row in docs/reference/advisories.md.
+/// Text after "Zookeeper version:". Clients parse the first three numbers, and scanners look up
+/// advisories by them. They name the newest 3.9 whose advisories all have a row in
+/// docs/reference/advisories.md.
 pub const VERSION: &str = concat!(
     "3.9.7-zookeeper-node-",
     env!("CARGO_PKG_VERSION"),
@@ -63,7 +64,8 @@ pub struct Status {
     pub shippable: Option<Zxid>,
     /// State of the log's disk. Unless it works, nothing is acknowledged.
     pub disk: DiskState,
-    /// When the driver began to save an epoch or a configuration. It does nothing else until that is done, and so does not update this status.
+    /// When the driver began to save an epoch or a configuration. It does nothing else until that
+    /// is done, and so does not update this status.
     pub saves_since: Option<Instant>,
     /// Number of requests that wait for their commit.
     pub outstanding: usize,
@@ -188,7 +190,8 @@ impl Status {
         self.state == PeerState::Leading && self.serving && !self.standalone
     }
 
-    /// When it began to save an epoch or a configuration, if that has taken so long that its clients are disconnected.
+    /// When it began to save an epoch or a configuration, if that has taken so long that its
+    /// clients are disconnected.
     pub(crate) fn hangs_since(&self) -> Option<Instant> {
         let is_long = |since: &Instant| since.elapsed() >= Duration::from_millis(HOLD_MS);
         self.saves_since.filter(is_long)
@@ -207,9 +210,9 @@ impl Status {
         self.log.as_ref().map_or(0, |log| log.slow_flushes.get())
     }
 
-    /// The zxid that `srvr` and `stat` show, if `applied` is the last transaction that was applied. As with Apache, a
-    /// leader shows its epoch before anything is written in it. That distinguishes a new leader from an old one that
-    /// has not noticed yet.
+    /// The zxid that `srvr` and `stat` show, if `applied` is the last transaction that was applied.
+    /// As with Apache, a leader shows its epoch before anything is written in it. That
+    /// distinguishes a new leader from an old one that has not noticed yet.
     #[must_use]
     pub fn shown_zxid(&self, applied: Zxid) -> Zxid {
         match self.state {
@@ -218,7 +221,8 @@ impl Status {
         }
     }
 
-    /// The lines at the end of `srvr` that Apache's servers do not have. The epoch is last, and shows that none is missing.
+    /// The lines at the end of `srvr` that Apache's servers do not have. The epoch is last, and
+    /// shows that none is missing.
     #[must_use]
     pub fn own_lines(&self) -> String {
         let mut text = self.history_lines() + &self.disk_line() + &self.stage_line();
@@ -228,7 +232,8 @@ impl Status {
         text
     }
 
-    /// The lines that it adds while it does not serve. A standby is promoted in that state, so it tells what it has.
+    /// The lines that it adds while it does not serve. A standby is promoted in that state, so it
+    /// tells what it has.
     pub(crate) fn lines_without_leader(&self) -> String {
         self.standby_at
             .map(|_| self.history_lines())

@@ -8,8 +8,9 @@
 //!                       all is served              the remaining clients are served
 //! ```
 //!
-//! While it is announced, a server with a long log also takes a snapshot, and waits for that.
-//! Only the last step needs the driver. So a driver that waits for a disk holds up nothing but that step, which has a time limit.
+//! While it is announced, a server with a long log also takes a snapshot, and waits for that. Only
+//! the last step needs the driver. So a driver that waits for a disk holds up nothing but that
+//! step, which has a time limit.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -94,8 +95,10 @@ fn announce(shared: &Shared) -> Duration {
     }
 }
 
-/// The longest wait for the last snapshot. With the other steps, it fits into the 30 s that Kubernetes gives a pod.
+/// The longest wait for the last snapshot. With the other steps, it fits into the 30 s that
+/// Kubernetes gives a pod.
 const SNAPSHOT_TIME: Duration = Duration::from_secs(15);
 
-/// The longest that [`leave`] takes, in addition to `shutdownDelayMs`. Letting the clients go takes three seconds.
+/// The longest that [`leave`] takes, in addition to `shutdownDelayMs`. Letting the clients go takes
+/// three seconds.
 pub(crate) const LEAVE_TIME: Duration = SNAPSHOT_TIME.saturating_add(Duration::from_secs(3));

@@ -1,9 +1,9 @@
 //! The threads that a server's tasks run on.
 //!
-//! One thread runs the protocol: the driver and the connections to the other servers. Most of its work takes less time
-//! than to wake another thread for it. On a small machine, it runs the clients' tasks, too. On a larger one they have
-//! threads of their own, because reads need no decision. The log has its thread everywhere, so that a slow disk stops
-//! nothing else.
+//! One thread runs the protocol: the driver and the connections to the other servers. Most of its
+//! work takes less time than to wake another thread for it. On a small machine, it runs the
+//! clients' tasks, too. On a larger one they have threads of their own, because reads need no
+//! decision. The log has its thread everywhere, so that a slow disk stops nothing else.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -17,8 +17,9 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 /// Up to this number of processors, clients have no threads of their own.
 const FEW_PROCESSORS: usize = 2;
 
-/// The clients get no more threads than this, unless `clientThreads` asks for them. A pod without a CPU limit sees all processors of
-/// its machine, however little it has requested. And each further reader that the system suspends can keep the driver from the tree.
+/// The clients get no more threads than this, unless `clientThreads` asks for them. A pod without a
+/// CPU limit sees all processors of its machine, however little it has requested. And each further
+/// reader that the system suspends can keep the driver from the tree.
 const USUAL_CLIENT_THREADS: usize = 4;
 
 /// The number of processors that this process may use.
@@ -27,14 +28,16 @@ pub fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// How long the clients' tasks of a thread may work before everybody else on it comes first. One request can take as long
-/// as this, and there can be thousands of clients.
+/// How long the clients' tasks of a thread may work before everybody else on it comes first. One
+/// request can take as long as this, and there can be thousands of clients.
 const ROUND: Duration = Duration::from_millis(10);
 
 thread_local! {
-    /// When the clients' tasks of this thread began their round; `None` if the thread has rested since.
+    /// When the clients' tasks of this thread began their round; `None` if the thread has rested
+    /// since.
     static ROUND_BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
-    /// The tasks that wait for a round queue up at this lock. Thousands that all kept asking would use up each round.
+    /// The tasks that wait for a round queue up at this lock. Thousands that all kept asking would
+    /// use up each round.
     static LINE: Arc<Mutex<()>> = Arc::default();
     /// Tasks with a costly request queue up at this lock first.
     static LOW_PRIORITY_QUEUE: Arc<Mutex<()>> = Arc::default();
@@ -47,31 +50,34 @@ pub fn count_costly(took: Duration) {
     COSTLY_TIME.set(COSTLY_TIME.get() + took);
 }
 
-/// True if a costly request need not wait. Many turn out to be cheap, and must not each wait for all other clients in turn.
+/// True if a costly request need not wait. Many turn out to be cheap, and must not each wait for
+/// all other clients in turn.
 #[must_use]
 pub fn has_time_for_costly() -> bool {
     COSTLY_TIME.get() < ROUND
 }
 
-/// True if a costly request must [wait](join_low_priority_queue). `was_slow` tells of its client's last one.
+/// True if a costly request must [wait](join_low_priority_queue). `was_slow` tells of its client's
+/// last one.
 pub(crate) fn has_low_priority(was_slow: bool) -> bool {
     was_slow || !has_time_for_costly()
 }
 
-/// Waits behind the other tasks with a costly request. The result is to be kept until that is done. So only one of them is in line
-/// for a round, and a small request waits for that one, not for all.
+/// Waits behind the other tasks with a costly request. The result is to be kept until that is done.
+/// So only one of them is in line for a round, and a small request waits for that one, not for all.
 pub async fn join_low_priority_queue() -> OwnedMutexGuard<()> {
     let first = LOW_PRIORITY_QUEUE.with(Arc::clone).lock_owned().await;
     if !has_time_for_costly() {
-        // Those that wait for a round go first. If their requests are costly, too, they find that out and wait here.
+        // Those that wait for a round go first. If their requests are costly, too, they find that
+        // out and wait here.
         drop(LINE.with(Arc::clone).lock_owned().await);
         COSTLY_TIME.set(Duration::ZERO);
     }
     first
 }
 
-/// Lets the others on this thread run first if its clients' tasks have worked for long. Then they go on in the order in which
-/// they came. Returns the current time.
+/// Lets the others on this thread run first if its clients' tasks have worked for long. Then they
+/// go on in the order in which they came. Returns the current time.
 pub async fn join_round() -> Instant {
     if let Some(now) = within_round() {
         return now;
@@ -96,8 +102,8 @@ pub(crate) fn within_round() -> Option<Instant> {
     (now - began < ROUND).then_some(now)
 }
 
-/// The time slice of a task on its thread. A task that never has to wait must end it by itself, because others share the
-/// thread.
+/// The time slice of a task on its thread. A task that never has to wait must end it by itself,
+/// because others share the thread.
 #[derive(Debug)]
 pub struct TimeSlice {
     /// `None` if the task has just waited.
@@ -125,8 +131,9 @@ impl TimeSlice {
         is_long
     }
 
-    /// Waits for an event. Unless it has happened already, the time slice ends, and the event begins another. It comes pinned, because
-    /// every task would have room for two copies otherwise.
+    /// Waits for an event. Unless it has happened already, the time slice ends, and the event
+    /// begins another. It comes pinned, because every task would have room for two copies
+    /// otherwise.
     pub async fn wait<T>(&mut self, mut event: Pin<&mut impl Future<Output = T>>) -> T {
         poll_fn(|cx| {
             let polled = event.as_mut().poll(cx);
@@ -142,7 +149,8 @@ impl TimeSlice {
 /// Another name for [`TimeSlice`].
 pub type Turn = TimeSlice;
 
-/// Runs a server until it ends, with threads for this number of processors. `serve` gets those for the clients' tasks.
+/// Runs a server until it ends, with threads for this number of processors. `serve` gets those for
+/// the clients' tasks.
 pub fn run<F>(processors: usize, serve: impl FnOnce(Workers) -> F) -> anyhow::Result<()>
 where
     F: Future<Output = anyhow::Result<()>>,
@@ -163,7 +171,8 @@ where
     result
 }
 
-/// The threads for the clients' tasks. They start only when the configuration is read, and end with [`run`].
+/// The threads for the clients' tasks. They start only when the configuration is read, and end with
+/// [`run`].
 #[derive(Debug)]
 pub struct Workers {
     processors: usize,
@@ -171,8 +180,8 @@ pub struct Workers {
 }
 
 impl Workers {
-    /// Starts as many as are `wanted`, or else as suit the machine. Without any, the clients' tasks run on the calling thread.
-    /// Each thread calls `prepare` first.
+    /// Starts as many as are `wanted`, or else as suit the machine. Without any, the clients' tasks
+    /// run on the calling thread. Each thread calls `prepare` first.
     pub(crate) fn start(self, wanted: Option<usize>, prepare: fn()) -> std::io::Result<Handle> {
         let threads = wanted.unwrap_or(client_threads(self.processors));
         if threads == 0 {

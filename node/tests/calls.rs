@@ -5,7 +5,8 @@ use std::process::Command;
 
 use expect_test::{Expect, expect};
 
-/// Runs the server in an empty directory with this `zoo.cfg`, and expects exit code 2 and this message.
+/// Runs the server in an empty directory with this `zoo.cfg`, and expects exit code 2 and this
+/// message.
 fn wrong(arguments: &[&str], zoo_cfg: &str, expected: Expect) {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("zoo.cfg"), zoo_cfg).unwrap();

@@ -16,7 +16,8 @@ use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{SessionId, Zxid};
 use tempfile::TempDir;
 
-/// A stopped standalone server with one transaction, without its lock files. Its snapshots are in `data`.
+/// A stopped standalone server with one transaction, without its lock files. Its snapshots are in
+/// `data`.
 fn stopped(log: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let (root, zoo_cfg) = (dir.path().display(), dir.path().join("zoo.cfg"));

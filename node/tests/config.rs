@@ -508,7 +508,8 @@ fn a_reconfiguration_moves_the_membership_into_its_own_file() {
     );
 }
 
-/// With a truncated list, a server would take too few servers for a quorum. Without one it would serve standalone.
+/// With a truncated list, a server would take too few servers for a quorum. Without one it would
+/// serve standalone.
 #[test]
 fn a_membership_that_was_cut_off_is_damage() {
     let files = Files::new(&format!("dataDir=DIR/data\n{ENSEMBLE}"), Some("1"));

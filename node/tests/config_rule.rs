@@ -1,4 +1,5 @@
-//! Where Apache starts, this server starts and means the same: with settings as people write them, and files as they save them.
+//! Where Apache starts, this server starts and means the same: with settings as people write them,
+//! and files as they save them.
 
 use std::fs;
 
@@ -50,7 +51,8 @@ impl Folder {
     }
 }
 
-/// Checks rows of the form `written | meant | part of the message`. `&` separates lines of the file.
+/// Checks rows of the form `written | meant | part of the message`. `&` separates lines of the
+/// file.
 fn check(base: &str, rows: &str) {
     let folder = Folder::new();
     for row in rows.trim().lines() {

@@ -1,5 +1,6 @@
-//! Cuts the power at every single disk operation of a scripted history. After each cut, whatever part of the
-//! unflushed data the disk keeps, a start finds everything that was flushed and nothing that was never written.
+//! Cuts the power at every single disk operation of a scripted history. After each cut, whatever
+//! part of the unflushed data the disk keeps, a start finds everything that was flushed and nothing
+//! that was never written.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

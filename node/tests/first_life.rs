@@ -38,7 +38,8 @@ fn log(opened: &mut Opened, zxid: Zxid) {
     log.flush().unwrap();
 }
 
-/// Found by the simulator (its seed 1): an epoch that began without a transaction was taken for damage.
+/// Found by the simulator (its seed 1): an epoch that began without a transaction was taken for
+/// damage.
 #[test]
 fn an_epoch_without_a_transaction_is_no_damage() {
     let disk = SimDisk::new();
@@ -70,7 +71,8 @@ fn transactions_of_a_promised_epoch_are_no_damage() {
     assert_eq!(second.replica.last_zxid(), Zxid(1 << 32 | 1));
 }
 
-/// With `db.autocreate=false`, only the file `initialize` lets a server begin, and the first start removes it.
+/// With `db.autocreate=false`, only the file `initialize` lets a server begin, and the first start
+/// removes it.
 #[test]
 fn a_server_that_was_declared_new_is_new_whenever_the_power_fails() {
     for others in [false, true] {

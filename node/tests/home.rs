@@ -48,7 +48,8 @@ impl Volume {
         text.replace(self.dir().to_str().unwrap(), "DIR")
     }
 
-    /// Starts server `id` as far as its configuration. Returns the copy without its checksum, or the error.
+    /// Starts server `id` as far as its configuration. Returns the copy without its checksum, or
+    /// the error.
     fn start(&self, id: i64) -> Result<String, ConfigError> {
         claim(&self.mounted(), id)?;
         let home = Home::prepare(&self.mounted(), &self.dir(), Some(id))?;
@@ -357,7 +358,8 @@ fn an_overwritten_file_is_not_taken_for_a_mistake_in_the_configuration() {
     }
 }
 
-/// Server 1 has told servers 2 and 3 that they vote, and crashed before it saved that. They go on without it.
+/// Server 1 has told servers 2 and 3 that they vote, and crashed before it saved that. They go on
+/// without it.
 #[test]
 fn the_only_voter_does_not_begin_anew_if_it_loses_its_data_while_it_adds_voters() {
     let (alone, _) = MOUNTED.split_once("server.2").unwrap();

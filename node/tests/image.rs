@@ -1,4 +1,5 @@
-//! The variables of the official image, Bitnami's and Confluent's mean what they mean there, and never protect less.
+//! The variables of the official image, Bitnami's and Confluent's mean what they mean there, and
+//! never protect less.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -151,7 +152,8 @@ fn confluents_variables_make_a_file() {
     .assert_eq(&beside(&setup, &written(&setup)));
 }
 
-/// Runs `image prepare` of a tag in this folder. Returns its complaint, which is empty if it has none.
+/// Runs `image prepare` of a tag in this folder. Returns its complaint, which is empty if it has
+/// none.
 fn prepare(dir: &TempDir, tag: &str, given: &str) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_zookeeper-node"));
     command

@@ -127,8 +127,8 @@ fn printed(output: &Output) -> (Option<i32>, &str, &str) {
     )
 }
 
-/// Keeps other tests off a port, which a server can still bind. A listener would not do, even if it is closed in time: a child that
-/// another test is just starting keeps it open.
+/// Keeps other tests off a port, which a server can still bind. A listener would not do, even if it
+/// is closed in time: a child that another test is just starting keeps it open.
 fn reserve_port() -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();

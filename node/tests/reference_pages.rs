@@ -1,4 +1,5 @@
-//! Checks `docs/reference/configuration.md` and the end of `docs/reference/metrics.md` against the server's own tables. `UPDATE_EXPECT=1` rewrites them.
+//! Checks `docs/reference/configuration.md` and the end of `docs/reference/metrics.md` against the
+//! server's own tables. `UPDATE_EXPECT=1` rewrites them.
 
 use std::fmt::Write as _;
 

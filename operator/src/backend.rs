@@ -1,4 +1,5 @@
-//! The interface to whatever runs an ensemble: processes on this machine, or pods of a Kubernetes cluster.
+//! The interface to whatever runs an ensemble: processes on this machine, or pods of a Kubernetes
+//! cluster.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +33,8 @@ pub trait Backend {
         status: &ZooKeeperEnsembleStatus,
     ) -> impl Future<Output = Result<(), BackendError>>;
 
-    /// Takes one step. Returns as soon as the step is under way; the next observation shows whether it succeeded.
+    /// Takes one step. Returns as soon as the step is under way; the next observation shows whether
+    /// it succeeded.
     fn execute(
         &mut self,
         cluster: &Cluster,
@@ -49,7 +51,8 @@ pub trait Backend {
     }
 }
 
-/// The members that can change the membership. The leader is tried first, but may be configured not to serve clients.
+/// The members that can change the membership. The leader is tried first, but may be configured not
+/// to serve clients.
 pub(crate) fn leader_first(observed: &Observed) -> impl Iterator<Item = ServerId> {
     let mut ids: Vec<ServerId> = observed.members.keys().copied().collect();
     ids.sort_by_cached_key(|id| observed.leader() != Some(*id));
@@ -171,7 +174,8 @@ impl BackendError {
         }
     }
 
-    /// Explains "not found", which usually means that a cache lags behind. An apply with force only gets it for an unknown kind.
+    /// Explains "not found", which usually means that a cache lags behind. An apply with force only
+    /// gets it for an unknown kind.
     pub(crate) fn or_unknown_kind(self, fix: &str) -> Self {
         match self.class() {
             Class::Outdated => Self::Refused(fix.into()),

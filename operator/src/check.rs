@@ -102,8 +102,8 @@ fn manifest(options: &Options) -> Value {
     })
 }
 
-/// The first field that was sent and is missing in the result. The API server silently drops fields that its CRD does
-/// not have.
+/// The first field that was sent and is missing in the result. The API server silently drops fields
+/// that its CRD does not have.
 fn dropped(sent: &Value, there: &Value, path: &str) -> Option<String> {
     match sent {
         Value::Object(fields) => fields
@@ -173,7 +173,8 @@ fn state(object: &DynamicObject) -> State {
 }
 
 async fn write_and_read(address: &str) -> anyhow::Result<()> {
-    // A Service may need a moment to learn that its pod is ready. The client tries again for a while.
+    // A Service may need a moment to learn that its pod is ready. The client tries again for a
+    // while.
     let client = node_client::Client::connect(address).await?;
     let create = client.create(PATH, WORDS, CreateMode::Persistent);
     create.await.context("creating a znode")?;

@@ -1,4 +1,5 @@
-//! The names that earlier releases gave to public items. Each module is the model's, with these names added.
+//! The names that earlier releases gave to public items. Each module is the model's, with these
+//! names added.
 //!
 //! The support for ensembles of those releases is in [`operator_model::wanted::earlier`].
 

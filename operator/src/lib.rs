@@ -1,7 +1,7 @@
 //! The operator: keeps ZooKeeper ensembles as their manifests describe them.
 //!
-//! `validate → gather → resolve → plan → status → execute`. Only `gather` and `execute` touch the world, through a
-//! [`backend`]; everything between them is a pure function of what was read.
+//! `validate → gather → resolve → plan → status → execute`. Only `gather` and `execute` touch the
+//! world, through a [`backend`]; everything between them is a pure function of what was read.
 
 pub use earlier::{certificates, status};
 pub use operator_model::{advice, crd, membership, plan, resolve, stage, tenant, wanted};
@@ -33,7 +33,8 @@ use wanted::cluster::Cluster;
 
 /// The steps from one manifest to another, one per line. Errors have a line for each problem.
 ///
-/// If a file has several ensembles, they are paired by namespace and name. The file `-` is the standard input.
+/// If a file has several ensembles, they are paired by namespace and name. The file `-` is the
+/// standard input.
 pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String>> {
     let to = read_manifests(to)?;
     let mut restores = to.iter().flat_map(|it| &it.restore);

@@ -31,15 +31,16 @@ struct Call {
 enum Command {
     /// Run a manifest's ensemble as processes on this machine, until Ctrl-C.
     ///
-    /// Applies every edit of FILE: members join, leave and restart one by one while clients stay connected. On a
-    /// terminal a live table shows the members; elsewhere every change is printed as a line. The data is kept for the
-    /// next start.
+    /// Applies every edit of FILE: members join, leave and restart one by one while clients stay
+    /// connected. On a terminal a live table shows the members; elsewhere every change is printed
+    /// as a line. The data is kept for the next start.
     #[command(after_help = LOCAL_HELP)]
     Local(local::Options),
     /// Manage the ensembles of a Kubernetes cluster.
     ///
-    /// Runs in the cluster (as the chart does) or outside with a kubeconfig. If several operators run, only the holder
-    /// of the lease is active and the others stand by. On SIGTERM it finishes the running passes and ends.
+    /// Runs in the cluster (as the chart does) or outside with a kubeconfig. If several operators
+    /// run, only the holder of the lease is active and the others stand by. On SIGTERM it finishes
+    /// the running passes and ends.
     #[command(after_help = RUN_HELP)]
     Run(Box<RunCall>),
     /// Print the CustomResourceDefinition.
@@ -65,9 +66,11 @@ enum Command {
         /// The shell.
         shell: Shell,
     },
-    /// Test a cluster's operator: create an ensemble of one server, write and read a znode, remove the ensemble.
+    /// Test a cluster's operator: create an ensemble of one server, write and read a znode, remove
+    /// the ensemble.
     ///
-    /// `helm test` runs this. The account needs the rights to get, create and delete ensembles in the namespace.
+    /// `helm test` runs this. The account needs the rights to get, create and delete ensembles in
+    /// the namespace.
     #[command(hide = true)]
     Check {
         /// Namespace of the test ensemble.
@@ -124,10 +127,12 @@ struct RunCall {
     /// Default image of the members.
     #[arg(long, value_name = "IMAGE", env = "NODE_IMAGE")]
     node_image: String,
-    /// Image that ships backups and restores them [default: zookeeper-zke, with the registry and tag of --node-image].
+    /// Image that ships backups and restores them [default: zookeeper-zke, with the registry and
+    /// tag of --node-image].
     #[arg(long, value_name = "IMAGE", env = "ZKE_IMAGE")]
     zke_image: Option<String>,
-    /// Domain of the cluster's host names [default: from this pod's /etc/resolv.conf, otherwise cluster.local].
+    /// Domain of the cluster's host names [default: from this pod's /etc/resolv.conf, otherwise
+    /// cluster.local].
     #[arg(long, value_name = "DOMAIN", env = "CLUSTER_DOMAIN")]
     cluster_domain: Option<String>,
     /// Address for the page, /metrics, /healthz and /readyz.
@@ -149,40 +154,46 @@ struct RunCall {
     /// Namespace of the lease [default: the one of the pod or of the kubeconfig].
     #[arg(long, value_name = "NS", env = "POD_NAMESPACE")]
     lease_namespace: Option<String>,
-    /// Name of this process as holder of the lease; must be unique [default: host name and process id].
+    /// Name of this process as holder of the lease; must be unique [default: host name and process
+    /// id].
     #[arg(long, value_name = "NAME", env = "POD_NAME")]
     identity: Option<String>,
     /// Maximum number of ensembles to work on at a time.
     #[arg(long, value_name = "N", env = "CONCURRENCY", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1000))]
     concurrency: u16,
-    /// Maximum number of API requests a second. Ensembles without a leader, those that lack a member, and the rest each
-    /// have this many. At least 50, so that no request waits beyond the end of the lease.
+    /// Maximum number of API requests a second. Ensembles without a leader, those that lack a
+    /// member, and the rest each have this many. At least 50, so that no request waits beyond the
+    /// end of the lease.
     #[arg(long, value_name = "N", env = "API_RATE", default_value_t = DEFAULT_RATE, value_parser = clap::value_parser!(u16).range(50..).try_map(NonZeroU16::try_from))]
     api_rate: NonZeroU16,
-    /// How many ensembles may be updated to a new release of this operator at a time. The others wait until all members
-    /// of these are back. If one never comes back, the others keep the previous release.
+    /// How many ensembles may be updated to a new release of this operator at a time. The others
+    /// wait until all members of these are back. If one never comes back, the others keep the
+    /// previous release.
     #[arg(long, value_name = "N", env = "UPDATES_AT_ONCE", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=1000))]
     updates_at_once: u16,
     /// Let the cluster choose user and group of the members' pods, as OpenShift requires.
     #[arg(long, env = "CLUSTER_SETS_USERS")]
     cluster_sets_users: bool,
-    /// Let ensembles override anything in their pods, including what reaches beyond them: Secrets, other service
-    /// accounts, the node.
+    /// Let ensembles override anything in their pods, including what reaches beyond them: Secrets,
+    /// other service accounts, the node.
     #[arg(long, env = "ANY_POD_OVERRIDES")]
     any_pod_overrides: bool,
-    /// Keep an ensemble for each ZookeeperCluster, the object by which Solr's operator asks for ZooKeeper.
+    /// Keep an ensemble for each ZookeeperCluster, the object by which Solr's operator asks for
+    /// ZooKeeper.
     #[arg(long, env = "SERVE_SOLR")]
     solr: bool,
     /// Format of the log, which is written to standard error.
     #[arg(long, env = "LOG_FORMAT", value_enum, default_value_t = LogFormat::Text)]
     log_format: LogFormat,
-    /// For tests: end the process right before the first step of this kind, for example RestartMember.
+    /// For tests: end the process right before the first step of this kind, for example
+    /// RestartMember.
     #[arg(long, value_name = "STEP", env = "CRASH_BEFORE", hide = true)]
     crash_before: Option<String>,
     /// For tests: end the process right after the first step of this kind.
     #[arg(long, value_name = "STEP", env = "CRASH_AFTER", hide = true)]
     crash_after: Option<String>,
-    /// For tests: a file that is written when the process ends that way. While it exists, no process does.
+    /// For tests: a file that is written when the process ends that way. While it exists, no
+    /// process does.
     #[arg(long, value_name = "FILE", env = "CRASH_MARKER", hide = true)]
     crash_marker: Option<PathBuf>,
 }
@@ -328,7 +339,8 @@ fn run_kubernetes(call: RunCall) -> ExitCode {
     }
 }
 
-/// The script for a shell. The generator would offer hidden commands too, so it gets only the others.
+/// The script for a shell. The generator would offer hidden commands too, so it gets only the
+/// others.
 fn completions(shell: Shell) -> String {
     let name = env!("CARGO_BIN_NAME");
     let all = Call::command();

@@ -23,7 +23,8 @@ pub enum MoveError {
     Unanswered(String),
 }
 
-/// Returns when the leader has begun to hand over. `leader` has the ways to it. Only the best one gets the password.
+/// Returns when the leader has begun to hand over. `leader` has the ways to it. Only the best one
+/// gets the password.
 pub async fn move_leader(
     leader: &[Contact],
     password: &str,

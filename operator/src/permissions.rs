@@ -1,6 +1,7 @@
 //! The rights that the operator's account needs on Kubernetes: exactly what the code uses.
 //!
-//! The chart's roles are generated from these lists, and tests compare them with the rendered chart.
+//! The chart's roles are generated from these lists, and tests compare them with the rendered
+//! chart.
 
 use serde::Serialize;
 
@@ -34,7 +35,8 @@ pub const ENSEMBLES: &[Rule] = &[
     rule("monitoring.coreos.com", "podmonitors", OWN),
     // For `spec.aliases` and `spec.takeOver`.
     rule("discovery.k8s.io", "endpointslices", &["create", "patch"]),
-    // Without it, OpenShift refuses the addresses of pods and Services in a slice. Other clusters do not know it.
+    // Without it, OpenShift refuses the addresses of pods and Services in a slice. Other clusters
+    // do not know it.
     rule("discovery.k8s.io", "endpointslices/restricted", &["create"]),
     rule("apps", "statefulsets", &["get"]),
     rule("apps", "statefulsets/scale", &["patch"]),

@@ -40,7 +40,8 @@ pub async fn pass<B: Backend>(
     Ok(outcome)
 }
 
-/// Plans from what was observed. The status is published before the step is taken, so that the intention is on record.
+/// Plans from what was observed. The status is published before the step is taken, so that the
+/// intention is on record.
 pub(crate) async fn act<B: Backend>(
     cluster: &Cluster,
     backend: &mut B,

@@ -21,7 +21,8 @@ pub struct Change {
     pub joining: Vec<String>,
     /// Ids of servers that leave.
     pub leaving: Vec<ServerId>,
-    /// The version of the membership that this changes. If another one is in force, the change is refused.
+    /// The version of the membership that this changes. If another one is in force, the change is
+    /// refused.
     pub from_version: u64,
 }
 
@@ -59,8 +60,9 @@ pub enum ReconfigError {
     TimedOut(Duration),
 }
 
-/// Performs a `reconfig` through the first of `contacts` that accepts a session and the password. If there
-/// is none, a refused password is reported first: it tells more than a member that cannot be reached.
+/// Performs a `reconfig` through the first of `contacts` that accepts a session and the password.
+/// If there is none, a refused password is reported first: it tells more than a member that cannot
+/// be reached.
 pub async fn reconfigure(
     contacts: &[Contact],
     super_password: &str,
@@ -127,7 +129,8 @@ async fn send(client: &Client, change: &Change) -> Result<(), ReconfigError> {
     client.request(request).await.map(drop).map_err(failure)
 }
 
-/// The list of servers after a change. Lines that it does not concern stay as they are, also those of external observers.
+/// The list of servers after a change. Lines that it does not concern stay as they are, also those
+/// of external observers.
 fn whole_list(current: &str, change: &Change) -> Result<String, ReconfigError> {
     let is_version = |line: &str| matches!(Line::parse(line), Ok(Some(Line::Version(it))) if it == change.from_version);
     if !current.lines().any(is_version) {
@@ -165,7 +168,8 @@ fn meaning(code: i32) -> String {
 
 /// The error code for a client that is not the superuser.
 pub const NO_AUTH: i32 = ErrorCode::NO_AUTH.0;
-/// A client leaves a silent server after two thirds of this, which is more than [`RECONFIG_TIMEOUT`].
+/// A client leaves a silent server after two thirds of this, which is more than
+/// [`RECONFIG_TIMEOUT`].
 const SESSION_TIMEOUT: Duration = Duration::from_secs(15);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 const RECONFIG_TIMEOUT: Duration = Duration::from_secs(8);

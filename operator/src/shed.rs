@@ -11,7 +11,8 @@ use tokio::time::timeout;
 
 use crate::contact::{Contact, close, endpoint};
 
-/// Begins a round on all its members at once. A failure does not hold up the others; the first one is returned in words.
+/// Begins a round on all its members at once. A failure does not hold up the others; the first one
+/// is returned in words.
 pub(crate) async fn all<'a, F: Future<Output = Result<(), String>>>(
     round: &Round,
     ways: &'a BTreeMap<ServerId, Vec<Contact>>,

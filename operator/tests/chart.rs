@@ -1,5 +1,5 @@
-//! Tests the chart's generated files, and that its values, schema and README agree. `UPDATE_EXPECT=1` regenerates the
-//! files. `e2e` tests what helm makes of them.
+//! Tests the chart's generated files, and that its values, schema and README agree.
+//! `UPDATE_EXPECT=1` regenerates the files. `e2e` tests what helm makes of them.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

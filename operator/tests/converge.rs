@@ -1,5 +1,6 @@
-//! The planner in a closed loop with a model of an ensemble, under random edits and faults. It must never break a
-//! quorum that exists, must always reach what the manifest asks for, and must then rest.
+//! The planner in a closed loop with a model of an ensemble, under random edits and faults. It must
+//! never break a quorum that exists, must always reach what the manifest asks for, and must then
+//! rest.
 
 use operator::membership::{Role, ServerId};
 use operator::observed::Unrecoverable;

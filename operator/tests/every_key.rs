@@ -1,4 +1,5 @@
-//! Every manifest that the operator accepts must let a server start: tries every key with valid and invalid values.
+//! Every manifest that the operator accepts must let a server start: tries every key with valid and
+//! invalid values.
 
 use std::fs;
 use std::path::Path;

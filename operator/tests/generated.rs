@@ -57,7 +57,8 @@ fn write_tables(text: &mut String, schema: &Value) {
     }
 }
 
-/// Writes a row for each field below `parent`. The fields of Kubernetes' own types have no description, and get no row.
+/// Writes a row for each field below `parent`. The fields of Kubernetes' own types have no
+/// description, and get no row.
 fn write_fields(text: &mut String, prefix: &str, parent: &Value) {
     for (name, field) in parent["properties"].as_object().into_iter().flatten() {
         let Some(meaning) = field["description"].as_str() else {

@@ -1,5 +1,5 @@
-//! Runs `zookeeper-operator local` with a stand-in for the server: how it treats its members' processes, its folder and
-//! its input. `e2e` tests it with real servers.
+//! Runs `zookeeper-operator local` with a stand-in for the server: how it treats its members'
+//! processes, its folder and its input. `e2e` tests it with real servers.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -436,8 +436,8 @@ fn plan_prints_the_steps_between_two_manifests() {
     assert_eq!(String::from_utf8_lossy(&output.stdout), steps);
 }
 
-/// Members that join a single voter save a list without themselves, and no server starts with such a list. Once the voter
-/// has proposed their promotion, there is no leader without them.
+/// Members that join a single voter save a list without themselves, and no server starts with such
+/// a list. Once the voter has proposed their promotion, there is no leader without them.
 #[test]
 fn a_member_that_its_own_list_lacks_starts_as_an_observer_without_a_leader() {
     let place = Place::new();

@@ -370,8 +370,8 @@ fn settings_of_kubernetes() {
     );
 }
 
-/// The status keeps accepted specs in this form. A release that cannot read it would abandon ensembles whose current
-/// spec is invalid.
+/// The status keeps accepted specs in this form. A release that cannot read it would abandon
+/// ensembles whose current spec is invalid.
 #[test]
 fn what_the_first_release_has_kept_can_be_read() {
     let role = |replicas: u32| {

@@ -538,8 +538,9 @@ fn no_voter_is_drained_while_another_is_ready_with_a_blocked_disk() {
     assert_eq!(least(false), "minAvailable: 2\n");
 }
 
-/// Of three nodes, one has a voter and the others have observers, as when a single voter grows. If a new voter and the
-/// observers avoided each other, it could as well settle beside that voter. The loss of one node would cost the quorum.
+/// Of three nodes, one has a voter and the others have observers, as when a single voter grows. If
+/// a new voter and the observers avoided each other, it could as well settle beside that voter. The
+/// loss of one node would cost the quorum.
 #[test]
 fn observers_do_not_push_a_new_voter_to_the_node_of_another() {
     let it = scene("observers: {replicas: 2}");

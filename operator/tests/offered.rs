@@ -62,7 +62,8 @@ fn metrics() -> Vec<String> {
     all
 }
 
-/// Adds each leaf with its type, or with each of its values. Kubernetes' own large types count as leaves.
+/// Adds each leaf with its type, or with each of its values. Kubernetes' own large types count as
+/// leaves.
 fn add_schema(path: &str, schema: &Value, all: &mut Vec<String>) {
     let is_foreign = [
         ".affinity",

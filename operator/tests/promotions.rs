@@ -1,5 +1,5 @@
-//! The planner around a promotion, with answers in the members' own words. `node/tests/members/membership.rs` checks
-//! that servers say them.
+//! The planner around a promotion, with answers in the members' own words.
+//! `node/tests/members/membership.rs` checks that servers say them.
 
 use operator::contact::Contact;
 use operator::membership::{Role, ServerId};
@@ -43,7 +43,8 @@ fn said(world: &Observed, to: &str) -> String {
     next(&to, &desired(&to), world).to_string()
 }
 
-/// A quorum would need three votes, and there would be only three. The death of any old voter would end the service.
+/// A quorum would need three votes, and there would be only three. The death of any old voter would
+/// end the service.
 #[tokio::test]
 async fn an_observer_that_could_not_vote_is_not_promoted() {
     let to = "voters: {replicas: 5}";
@@ -56,8 +57,8 @@ async fn an_observer_that_could_not_vote_is_not_promoted() {
     assert_eq!(said(&world, to), "promote member 4 to voter");
 }
 
-/// Servers outside the membership follow even if they could not vote. Once member 3 had proposed to promote them it could not
-/// lead without them, and they need a leader to get their votes.
+/// Servers outside the membership follow even if they could not vote. Once member 3 had proposed to
+/// promote them it could not lead without them, and they need a leader to get their votes.
 #[tokio::test]
 async fn followers_that_could_not_vote_do_not_join_a_single_voter() {
     let mut world = at_rest(&cluster(""));
@@ -74,8 +75,8 @@ async fn followers_that_could_not_vote_do_not_join_a_single_voter() {
     assert_eq!(said(&world, ""), "promote members 1 and 2 to voters");
 }
 
-/// Member 1 has proposed to promote the others, whose disks are slow, and the manifest asks for one voter again. From now
-/// on member 1 cannot lead without one of them.
+/// Member 1 has proposed to promote the others, whose disks are slow, and the manifest asks for one
+/// voter again. From now on member 1 cannot lead without one of them.
 #[tokio::test]
 async fn members_whose_promotion_is_in_flight_are_neither_stopped_nor_deleted() {
     let to = cluster("voters: {replicas: 1}");
@@ -105,8 +106,9 @@ async fn members_whose_promotion_is_in_flight_are_neither_stopped_nor_deleted() 
     );
 }
 
-/// Member 3 has proposed to promote the others. The disk of member 1 hangs and member 2 has died, so writes wait, and the
-/// change of the manifest is taken back. Member 3 goes on leading, because member 1 answers its pings.
+/// Member 3 has proposed to promote the others. The disk of member 1 hangs and member 2 has died,
+/// so writes wait, and the change of the manifest is taken back. Member 3 goes on leading, because
+/// member 1 answers its pings.
 #[tokio::test]
 async fn a_member_that_a_promotion_in_flight_needs_is_started_again() {
     let mut world = at_rest(&cluster(""));
@@ -121,8 +123,9 @@ async fn a_member_that_a_promotion_in_flight_needs_is_started_again() {
     assert_eq!(said(&world, "voters: {replicas: 1}"), "start member 2");
 }
 
-/// A rollout has reached all but member 3, which has proposed to be the only voter. The manifest asks for three again. The
-/// others cannot elect a leader without member 3 once they have that proposal.
+/// A rollout has reached all but member 3, which has proposed to be the only voter. The manifest
+/// asks for three again. The others cannot elect a leader without member 3 once they have that
+/// proposal.
 #[tokio::test]
 async fn no_voter_is_restarted_while_a_removal_is_in_flight() {
     let mut world = at_rest(&cluster(""));
@@ -135,8 +138,9 @@ async fn no_voter_is_restarted_while_a_removal_is_in_flight() {
     assert_eq!(said(&world, ""), "restart member 3");
 }
 
-/// The Secret was lost, so member 1 was restarted with a new password. It has passed on the removal of member 4 and crashed,
-/// and the disk of member 3 is slow. The proposed quorum needs all of members 2, 3 and 5.
+/// The Secret was lost, so member 1 was restarted with a new password. It has passed on the removal
+/// of member 4 and crashed, and the disk of member 3 is slow. The proposed quorum needs all of
+/// members 2, 3 and 5.
 #[tokio::test]
 async fn no_voter_is_restarted_for_the_password_while_a_removal_is_in_flight() {
     let mut world = at_rest(&cluster("voters: {replicas: 5}"));

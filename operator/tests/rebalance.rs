@@ -1,4 +1,5 @@
-//! The rounds of rebalancing against a model of clients, and the figures of the members in the status.
+//! The rounds of rebalancing against a model of clients, and the figures of the members in the
+//! status.
 
 use std::collections::BTreeMap;
 
@@ -127,7 +128,8 @@ impl Model {
         record
     }
 
-    /// Checks that each member gets within a fifth of its share of 300 clients in two minutes, and that it stays so.
+    /// Checks that each member gets within a fifth of its share of 300 clients in two minutes, and
+    /// that it stays so.
     #[track_caller]
     fn evens_out(&mut self) {
         let (record, share) = (self.rebalance(None), 300 / u64::from(self.members));

@@ -46,7 +46,8 @@ fn the_defaults_of_solrs_operator_give_a_valid_ensemble() {
     );
 }
 
-/// Solr's page for ZooKeeper is yellow unless its connect string has every host of `/zookeeper/config`.
+/// Solr's page for ZooKeeper is yellow unless its connect string has every host of
+/// `/zookeeper/config`.
 #[test]
 fn the_membership_lists_the_hosts_of_solrs_connect_string() {
     let mut world = at_rest(&cluster(""));

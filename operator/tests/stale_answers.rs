@@ -1,5 +1,5 @@
-//! The planner with outdated, wrong or incomplete information from members and caches. Each test starts with an
-//! ensemble at rest, changes the manifest, and distorts what the planner sees.
+//! The planner with outdated, wrong or incomplete information from members and caches. Each test
+//! starts with an ensemble at rest, changes the manifest, and distorts what the planner sees.
 
 use expect_test::{Expect, expect};
 use node::status::Status;
@@ -107,7 +107,8 @@ fn a_corrected_template_reaches_a_voter_that_others_are_to_join() {
 
 #[test]
 fn a_corrected_template_reaches_a_future_voter_that_never_catches_up() {
-    // The fourth voter is an observer until it has caught up; the second and the third join the membership then.
+    // The fourth voter is an observer until it has caught up; the second and the third join the
+    // membership then.
     for (voters, newcomer, role) in [(3, 4, Some(Role::Observer)), (1, 2, None)] {
         let mut world = at_rest("voters: {replicas: 5}");
         world.members.retain(|id, _| id.0 <= newcomer.max(3));
@@ -161,7 +162,8 @@ fn a_leader_that_others_have_left_is_no_spare_voter() {
 #[test]
 fn a_leader_of_long_ago_lets_no_data_be_deleted() {
     let mut world = at_rest("voters: {replicas: 5}");
-    // Member 5 was suspended while members 3 and 4 were promoted, and reports the membership before that.
+    // Member 5 was suspended while members 3 and 4 were promoted, and reports the membership before
+    // that.
     for id in 1..=2 {
         let answer = member(&mut world, id).answer.as_mut().unwrap();
         (answer.zxid, answer.config_version) = (2 << 32, Some(2 << 32));
@@ -188,7 +190,8 @@ fn a_leader_of_long_ago_lets_no_data_be_deleted() {
 
 #[test]
 fn members_that_cannot_keep_up_do_not_wait_for_each_other() {
-    // Two observers have too little CPU, and the manifest now gives them more. Clients write all the time.
+    // Two observers have too little CPU, and the manifest now gives them more. Clients write all
+    // the time.
     for (from, slow) in [
         ("observers: {replicas: 2}", [4, 5]),
         ("voters: {replicas: 5}", [1, 2]),
@@ -302,7 +305,8 @@ fn copies_from_a_backup_do_not_start_on_the_word_of_a_leader_without_a_quorum() 
     let mut world = at_rest("");
     restore(&mut world, 1);
     check(&world, "", expect!["remove member 1 from the ensemble"]);
-    // Member 3 has not noticed yet that it is alone. The copies could elect one of themselves, without the latest writes.
+    // Member 3 has not noticed yet that it is alone. The copies could elect one of themselves,
+    // without the latest writes.
     restore(&mut world, 2);
     let to = cluster("");
     assert_eq!(next(&to, &desired(&to), &world).next, None);
@@ -310,8 +314,9 @@ fn copies_from_a_backup_do_not_start_on_the_word_of_a_leader_without_a_quorum() 
 
 #[test]
 fn a_leader_of_long_ago_lets_no_voter_be_written_off() {
-    // Member 3 led when its machine was suspended, and member 4 has replaced it. Now member 1 is dead and the node of
-    // member 4 is away. Member 3 wakes up and reports the membership without member 4, which the quorum needs.
+    // Member 3 led when its machine was suspended, and member 4 has replaced it. Now member 1 is
+    // dead and the node of member 4 is away. Member 3 wakes up and reports the membership without
+    // member 4, which the quorum needs.
     let mut world = at_rest("observers: {replicas: 1}");
     world
         .committed
@@ -333,8 +338,8 @@ fn a_leader_of_long_ago_lets_no_voter_be_written_off() {
 
 #[test]
 fn a_voter_whose_promotion_was_not_heard_is_not_taken_for_an_observer() {
-    // Member 3 proposed to promote member 4 and was suspended. The others have committed that, and each is needed. Now
-    // their nodes are cut off from the control plane, and member 3 wakes up.
+    // Member 3 proposed to promote member 4 and was suspended. The others have committed that, and
+    // each is needed. Now their nodes are cut off from the control plane, and member 3 wakes up.
     let mut world = at_rest("observers: {replicas: 1}");
     for id in [1, 2, 4] {
         dies(&mut world, id);
@@ -354,7 +359,8 @@ fn a_voter_whose_promotion_was_not_heard_is_not_taken_for_an_observer() {
 
 #[test]
 fn a_follower_of_a_silent_deposed_leader_is_no_spare_voter() {
-    // Members 4 and 5 are cut off from the others, which have elected member 3. The answer of member 5 is lost.
+    // Members 4 and 5 are cut off from the others, which have elected member 3. The answer of
+    // member 5 is lost.
     let mut world = at_rest("voters: {replicas: 5}");
     for id in 1..=3 {
         member(&mut world, id).answer.as_mut().unwrap().zxid = (2 << 32) + 100;
@@ -368,7 +374,8 @@ fn a_follower_of_a_silent_deposed_leader_is_no_spare_voter() {
 
 #[test]
 fn a_member_that_is_never_ready_does_not_keep_the_template_from_one_that_lags() {
-    // Member 1 serves, but a wrong probe says that it does not. Member 2 has too little CPU. The manifest corrects both.
+    // Member 1 serves, but a wrong probe says that it does not. Member 2 has too little CPU. The
+    // manifest corrects both.
     let mut world = at_rest("");
     member(&mut world, 1).pod.ready = Some(false);
     for id in [1, 3] {
@@ -379,7 +386,8 @@ fn a_member_that_is_never_ready_does_not_keep_the_template_from_one_that_lags() 
 
 #[test]
 fn copies_from_a_backup_wait_for_a_quorum_though_their_pods_were_refused() {
-    // The cluster refused the pods of members 1 and 2, and their volumes were restored. Now the template is corrected.
+    // The cluster refused the pods of members 1 and 2, and their volumes were restored. Now the
+    // template is corrected.
     let mut world = at_rest("");
     for id in 1..=2 {
         dies(&mut world, id);
@@ -417,8 +425,9 @@ fn the_only_voter_is_not_restarted_for_a_lost_file_while_its_node_is_not_heard()
 
 #[test]
 fn a_silent_voter_is_not_restarted_because_a_deposed_leader_calls_it_an_observer() {
-    // Member 3 proposed to promote member 4 and was cut off. The others have committed that, and each is needed. Member 4
-    // leads them. Nothing has been written since, and its answers are lost.
+    // Member 3 proposed to promote member 4 and was cut off. The others have committed that, and
+    // each is needed. Member 4 leads them. Nothing has been written since, and its answers are
+    // lost.
     let mut world = at_rest("observers: {replicas: 1}");
     let promoted = member(&mut world, 4);
     (promoted.role, promoted.answer) = (Role::Voter, None);
@@ -442,7 +451,8 @@ const NEW_FOLLOWER: &str = "Zxid: 0x100000000\nMode: follower\nEpoch: 2\n";
 
 #[tokio::test]
 async fn a_follower_of_a_silent_deposed_leader_is_no_spare_voter_before_the_first_write() {
-    // Members 4 and 5 are cut off from the others, which have elected member 3. The answer of member 5 is lost.
+    // Members 4 and 5 are cut off from the others, which have elected member 3. The answer of
+    // member 5 is lost.
     let mut world = at_rest("voters: {replicas: 5}");
     answers(&mut world, 1, NEW_FOLLOWER).await;
     answers(&mut world, 2, NEW_FOLLOWER).await;
@@ -463,7 +473,8 @@ async fn a_follower_of_a_silent_deposed_leader_is_no_spare_voter_before_the_firs
 
 #[tokio::test]
 async fn a_follower_of_a_silent_new_leader_does_not_confirm_the_deposed_one() {
-    // Member 3 is cut off from the others. Member 2 leads now, but its kubelet is late and its answer is lost.
+    // Member 3 is cut off from the others. Member 2 leads now, but its kubelet is late and its
+    // answer is lost.
     let mut world = at_rest("");
     answers(&mut world, 1, NEW_FOLLOWER).await;
     dies(&mut world, 2);
@@ -474,8 +485,8 @@ async fn a_follower_of_a_silent_new_leader_does_not_confirm_the_deposed_one() {
 
 #[test]
 fn an_observer_that_serves_shows_that_silent_voters_have_a_quorum() {
-    // Member 2 is dead. Member 3 leads on a node that is cut off from the control plane. Member 1 follows it again, but
-    // its kubelet is late and its answer is lost.
+    // Member 2 is dead. Member 3 leads on a node that is cut off from the control plane. Member 1
+    // follows it again, but its kubelet is late and its answer is lost.
     let mut world = at_rest("observers: {replicas: 1}");
     (1..=3).for_each(|id| dies(&mut world, id));
     world.remembered = world.committed.take();
@@ -528,7 +539,8 @@ async fn an_answer_that_is_cut_short_hides_no_unconfirmed_history() {
 
 #[tokio::test]
 async fn an_answer_that_is_cut_short_hides_no_new_epoch() {
-    // Member 3 is cut off from the others. Member 2 leads now, but its kubelet is late and its answer is lost.
+    // Member 3 is cut off from the others. Member 2 leads now, but its kubelet is late and its
+    // answer is lost.
     let mut world = at_rest("");
     dies(&mut world, 2);
     member(&mut world, 2).instance = Instance::Failed;

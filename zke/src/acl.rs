@@ -25,8 +25,8 @@ pub(crate) fn joined(lists: &[AclList]) -> AclList {
     lists.iter().flat_map(|it| it.iter().cloned()).collect()
 }
 
-/// Reads a list of entries. An id may hold commas and spaces, as in `x509:CN=a,O=b:r`. So these only separate before a known
-/// scheme, or after an entry's rights.
+/// Reads a list of entries. An id may hold commas and spaces, as in `x509:CN=a,O=b:r`. So these
+/// only separate before a known scheme, or after an entry's rights.
 pub(crate) fn parse(text: &str) -> Result<Vec<Acl>> {
     let (mut parts, mut start) = (Vec::new(), 0);
     for (at, _) in text.match_indices(SEPARATORS) {
@@ -67,7 +67,8 @@ fn entry(text: &str) -> Result<Acl> {
     Ok(entry)
 }
 
-/// True if a digest has a password in place of its hash. Servers take that, and then nobody can log in.
+/// True if a digest has a password in place of its hash. Servers take that, and then nobody can log
+/// in.
 pub(crate) fn has_password(entry: &Acl) -> bool {
     let hash = entry.id.id.rsplit(':').next().unwrap_or_default();
     // Only hashes of 384 bits have no padding.

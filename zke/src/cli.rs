@@ -38,7 +38,8 @@ enum Command {
         /// The ensemble, as for --ensemble
         name: Option<String>,
     },
-    /// Show the busiest clients, paths and operations, and who holds the most watches and ephemeral nodes. Needs --super
+    /// Show the busiest clients, paths and operations, and who holds the most watches and ephemeral
+    /// nodes. Needs --super
     Top(top::Top),
     #[command(flatten)]
     Backups(backups::Command),

@@ -1,4 +1,5 @@
-//! The source that the flags name. It is opened when a command first needs it, and the shell keeps it from line to line.
+//! The source that the flags name. It is opened when a command first needs it, and the shell keeps
+//! it from line to line.
 
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -18,13 +19,15 @@ use crate::view::{Root, View};
 #[derive(Default, clap::Args)]
 #[command(next_help_heading = "Source")]
 pub(crate) struct Place {
-    /// Servers (HOST:PORT,HOST:PORT/CHROOT), a data directory, a snapshot, or a backup's URL or folder [default: ZKE_SOURCE]
+    /// Servers (HOST:PORT,HOST:PORT/CHROOT), a data directory, a snapshot, or a backup's URL or
+    /// folder [default: ZKE_SOURCE]
     #[arg(short, long, global = true)]
     pub(crate) source: Option<String>,
     /// The dataLogDir of a data directory, if it has one
     #[arg(long, global = true, value_name = "DIR")]
     log_dir: Option<PathBuf>,
-    /// An ensemble on Kubernetes, or a folder of `zookeeper-operator local`, such as demo.zke or ./state
+    /// An ensemble on Kubernetes, or a folder of `zookeeper-operator local`, such as demo.zke or
+    /// ./state
     #[arg(short, long, global = true, value_name = "NAME|FOLDER")]
     pub(crate) ensemble: Option<String>,
     #[command(flatten)]
@@ -278,7 +281,8 @@ impl Context {
         })))
     }
 
-    /// Only a name with a port is a server, so that a mistyped folder is not looked up in the network.
+    /// Only a name with a port is a server, so that a mistyped folder is not looked up in the
+    /// network.
     fn open_source(&mut self) -> Result<Opened> {
         let given = self
             .place

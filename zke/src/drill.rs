@@ -1,6 +1,8 @@
-//! `drill`: restores a backup into a throw-away ensemble, and compares that with its source. The source is only read.
+//! `drill`: restores a backup into a throw-away ensemble, and compares that with its source. The
+//! source is only read.
 //!
-//! It rehearses a disaster at the moment of the last status, which has the ends of both the backup and the ensemble.
+//! It rehearses a disaster at the moment of the last status, which has the ends of both the backup
+//! and the ensemble.
 
 use std::time::{Duration, Instant};
 
@@ -26,7 +28,8 @@ use crate::view::{Root, View};
 
 #[derive(clap::Args)]
 pub(crate) struct Command {
-    /// A name on Kubernetes, or a folder of `zookeeper-operator local`, such as demo.zke or ./state [default: that of -e]
+    /// A name on Kubernetes, or a folder of `zookeeper-operator local`, such as demo.zke or ./state
+    /// [default: that of -e]
     #[arg(value_name = "NAME|FOLDER")]
     name: Option<String>,
     /// Give up if the copy does not serve after this time

@@ -1,6 +1,8 @@
-//! All that the program prints or asks. Results go to stdout; notes, questions and progress go to stderr.
+//! All that the program prints or asks. Results go to stdout; notes, questions and progress go to
+//! stderr.
 //!
-//! Every function but [`raw`] escapes control characters, so callers may pass whatever a server or a file has said.
+//! Every function but [`raw`] escapes control characters, so callers may pass whatever a server or
+//! a file has said.
 
 use std::borrow::Cow;
 use std::fmt::{self, Display, Write as _};
@@ -68,7 +70,8 @@ impl Output {
             );
         }
         let _screen = screen();
-        // The line editor asks on the terminal even if the output is redirected, and sees Ctrl-C while the shell catches the signal.
+        // The line editor asks on the terminal even if the output is redirected, and sees Ctrl-C
+        // while the shell catches the signal.
         let config = Config::builder().behavior(Behavior::PreferTerm).build();
         let answer =
             match DefaultEditor::with_config(config)?.readline(&format!("{} ", safe(question))) {
@@ -299,7 +302,8 @@ impl Drop for Progress {
     }
 }
 
-/// Shows progress, and returns the time until the next line. A terminal gets one line that does not wrap.
+/// Shows progress, and returns the time until the next line. A terminal gets one line that does not
+/// wrap.
 fn paint(text: &str) -> Duration {
     let mut is_painted = screen();
     *is_painted = io::stderr().is_terminal();

@@ -1,4 +1,5 @@
-//! Opens sessions: addresses, TLS and logins. Files are read anew for each session, so they may be renewed.
+//! Opens sessions: addresses, TLS and logins. Files are read anew for each session, so they may be
+//! renewed.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! Decodes the files that people save: UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it.
+//! Decodes the files that people save: UTF-8, or UTF-16 with a byte order mark, as PowerShell
+//! writes it.
 
 use std::path::Path;
 

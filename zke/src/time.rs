@@ -48,7 +48,8 @@ pub(crate) fn point(text: &str) -> Result<Point> {
     }
 }
 
-/// Requires `0x`, because the names of files have hex digits without it, and clients print decimal ones.
+/// Requires `0x`, because the names of files have hex digits without it, and clients print decimal
+/// ones.
 pub(crate) fn zxid(text: &str) -> Result<Zxid> {
     let number = text
         .strip_prefix("0x")
@@ -116,7 +117,8 @@ pub(crate) fn local(time_ms: i64) -> String {
     in_zone(time_ms, "%F %T")
 }
 
-/// The same for the ends of a range: with milliseconds, because a rounded one could lie outside, and with the offset, for manifests.
+/// The same for the ends of a range: with milliseconds, because a rounded one could lie outside,
+/// and with the offset, for manifests.
 pub(crate) fn local_exact(time_ms: i64) -> String {
     in_zone(time_ms, "%F %T%.3f%:z")
 }

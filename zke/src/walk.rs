@@ -1,4 +1,5 @@
-//! Visits a subtree in sorted order, each node before its children. It reads ahead across levels, so a distant server is quick, too.
+//! Visits a subtree in sorted order, each node before its children. It reads ahead across levels,
+//! so a distant server is quick, too.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;

@@ -1,4 +1,5 @@
-//! The words of Apache's zkCli. Arguments that `zke` does not understand get a second try in its own words, or are told the way.
+//! The words of Apache's zkCli. Arguments that `zke` does not understand get a second try in its
+//! own words, or are told the way.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -8,7 +9,8 @@ use clap::{ArgMatches, Command};
 
 use crate::output::{self, Exit};
 
-/// Parses the arguments, which follow the program's name. Returns `None` if they ask for help, which it prints.
+/// Parses the arguments, which follow the program's name. Returns `None` if they ask for help,
+/// which it prints.
 pub(crate) fn parse(mut command: Command, words: &[OsString]) -> Result<Option<ArgMatches>> {
     let mut matches = command.try_get_matches_from_mut(words);
     let texts: Option<Vec<_>> = words.iter().map(|word| word.to_str()).collect();
@@ -21,7 +23,8 @@ pub(crate) fn parse(mut command: Command, words: &[OsString]) -> Result<Option<A
         .or_else(|error| output::usage(&error).map(|()| None))
 }
 
-/// Explains a failure that zkCli's `-s` or `-e` may have caused. Outside of the shell, these name the source.
+/// Explains a failure that zkCli's `-s` or `-e` may have caused. Outside of the shell, these name
+/// the source.
 pub(crate) fn explain(words: &[OsString]) {
     let words = Vec::from_iter(words.iter().filter_map(|word| word.to_str()));
     let is_odd = |value: &str| value.starts_with(['/', '-']) && !Path::new(value).exists();

@@ -1,4 +1,5 @@
-//! The pure parts of the commands for ensembles: edits of a manifest, the end of a change, and the cleaning of a report.
+//! The pure parts of the commands for ensembles: edits of a manifest, the end of a change, and the
+//! cleaning of a report.
 
 use operator_model::crd::ZooKeeperEnsemble;
 use operator_model::crd::recovery::RecoverFrom;

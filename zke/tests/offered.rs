@@ -1,4 +1,5 @@
-//! Compares the program with the record of what releases offer, in `.ci/offers`, and with its reference.
+//! Compares the program with the record of what releases offer, in `.ci/offers`, and with its
+//! reference.
 
 use crate::backups::Shipping;
 use crate::stage::{Stage, ZKE};

@@ -1,4 +1,5 @@
-//! A server on loopback that gives every request the same answer. It is its own proxy, too: a tunnel leads to itself.
+//! A server on loopback that gives every request the same answer. It is its own proxy, too: a
+//! tunnel leads to itself.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -1,4 +1,5 @@
-//! The depth of all campaigns, from the one variable `ZK_TEST_DEPTH`: `quick`, which is the default, or `long`.
+//! The depth of all campaigns, from the one variable `ZK_TEST_DEPTH`: `quick`, which is the
+//! default, or `long`.
 
 use std::env::{self, VarError};
 use std::ops::Range;
@@ -7,7 +8,8 @@ use std::ops::Range;
 pub const QUICK_CASES: u64 = 20;
 const VARIABLE: &str = "ZK_TEST_DEPTH";
 
-/// True if campaigns run at full depth. A mistyped value panics, so that a quick run cannot pass for a long one.
+/// True if campaigns run at full depth. A mistyped value panics, so that a quick run cannot pass
+/// for a long one.
 #[must_use]
 pub fn is_long() -> bool {
     match env::var(VARIABLE).as_deref() {
@@ -22,7 +24,8 @@ pub fn pick<T>(quick: T, long: T) -> T {
     if is_long() { long } else { quick }
 }
 
-/// The seeds or cases to run: all of them at full depth, otherwise at most 20, spread over the range.
+/// The seeds or cases to run: all of them at full depth, otherwise at most 20, spread over the
+/// range.
 pub fn share(all: Range<u64>) -> impl Iterator<Item = u64> {
     let apart = all.clone().count().div_ceil(QUICK_CASES as usize);
     // An odd step keeps cases of both kinds where a test alternates between two.

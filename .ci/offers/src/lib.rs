@@ -1,14 +1,17 @@
-//! The record of what each release offers: commands, flags, keys, fields, chart values, alerts, routes and metrics.
+//! The record of what each release offers: commands, flags, keys, fields, chart values, alerts,
+//! routes and metrics.
 //!
-//! Each program has a folder here, with a file for each release that lists what the release has added. A test fails when a line is
-//! no longer true. `UPDATE_EXPECT=1` adds what is new to the file of the current version, and never removes a line.
+//! Each program has a folder here, with a file for each release that lists what the release has
+//! added. A test fails when a line is no longer true. `UPDATE_EXPECT=1` adds what is new to the
+//! file of the current version, and never removes a line.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 use std::{fs, io};
 
-/// Panics if a program differs from its record. It offers its commands and flags, the routes in its `sources`, and `more`.
+/// Panics if a program differs from its record. It offers its commands and flags, the routes in its
+/// `sources`, and `more`.
 pub fn check(program: &Path, sources: &Path, more: Vec<String>) -> io::Result<()> {
     let mut offered = BTreeSet::from_iter(more);
     add_commands(program, &[], &mut offered)?;

@@ -1,7 +1,8 @@
 //! Free ports for the servers of tests.
 //!
-//! A port that the system has picked for `bind(0)` is its to pick again once it is closed. A server that calls another one can then get
-//! it as the source of that call, before the port's owner has started or while it is down. So these ports lie below the system's range.
+//! A port that the system has picked for `bind(0)` is its to pick again once it is closed. A server
+//! that calls another one can then get it as the source of that call, before the port's owner has
+//! started or while it is down. So these ports lie below the system's range.
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
@@ -10,7 +11,8 @@ use std::sync::atomic::{AtomicU16, Ordering};
 const FIRST: u16 = 10_240;
 const SPAN: u16 = 22_000;
 
-/// A port that is free at every address. Calls go through the range in turn, so no two tests of a process share one.
+/// A port that is free at every address. Calls go through the range in turn, so no two tests of a
+/// process share one.
 pub fn free() -> io::Result<u16> {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     // Processes that run side by side begin at different places.

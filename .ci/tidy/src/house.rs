@@ -1,4 +1,5 @@
-//! Draws the layers of a crate as the floors of a house. Each folder or file uses only those on the floors below it.
+//! Draws the layers of a crate as the floors of a house. Each folder or file uses only those on the
+//! floors below it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +8,8 @@ use crate::imports::Imports;
 /// Width of a diagram in characters.
 const WIDTH: usize = 100;
 
-/// Sorts a crate's top-level folders and files into floors, from top to bottom. Those on the same floor do not use each
-/// other. Panics if there are circular imports.
+/// Sorts a crate's top-level folders and files into floors, from top to bottom. Those on the same
+/// floor do not use each other. Panics if there are circular imports.
 #[must_use]
 pub fn floors(imports: &Imports) -> Vec<Vec<String>> {
     let mut uses: BTreeMap<&String, BTreeSet<&String>> = BTreeMap::new();

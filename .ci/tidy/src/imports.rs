@@ -7,8 +7,8 @@ use crate::{Source, code};
 /// The path of a module within its crate, such as `["storage", "marks"]`. The crate itself is `[]`.
 pub type Module = Vec<String>;
 
-/// The modules that each module uses, including those that it declares. Imports from a parent do not count, because a
-/// folder's `mod.rs` has the types that its files share.
+/// The modules that each module uses, including those that it declares. Imports from a parent do
+/// not count, because a folder's `mod.rs` has the types that its files share.
 pub type Imports = BTreeMap<Module, BTreeSet<Module>>;
 
 /// Reads the imports of the crate in `folder`, which ends with `src`. Ignores tests.
@@ -43,7 +43,8 @@ pub fn imports(sources: &[Source], folder: &str) -> Imports {
     files.iter().map(used_by).collect()
 }
 
-/// The module in a file: `/storage/mod.rs` and `/storage.rs` are both `storage`. `None` for programs and for test modules.
+/// The module in a file: `/storage/mod.rs` and `/storage.rs` are both `storage`. `None` for
+/// programs and for test modules.
 fn module_of(path: &str) -> Option<Module> {
     let path = path.strip_prefix('/')?.strip_suffix(".rs")?;
     let mut names: Module = path.split('/').map(str::to_owned).collect();
@@ -56,7 +57,8 @@ fn module_of(path: &str) -> Option<Module> {
     (!is_other && names.last().is_none_or(|name| name != "tests")).then_some(names)
 }
 
-/// All paths in a text that begin with `crate`, `super` or `self`. `crate::a::{b, c::d}` counts as two paths.
+/// All paths in a text that begin with `crate`, `super` or `self`. `crate::a::{b, c::d}` counts as
+/// two paths.
 fn paths(text: &str) -> Vec<String> {
     let mut paths = Vec::new();
     for root in ["crate::", "super::", "self::"] {
@@ -70,7 +72,8 @@ fn paths(text: &str) -> Vec<String> {
     paths
 }
 
-/// Parses the path or group of paths at the start of `text`, and adds `prefix` to each path. Returns the parsed length.
+/// Parses the path or group of paths at the start of `text`, and adds `prefix` to each path.
+/// Returns the parsed length.
 fn expand(prefix: &str, text: &str, paths: &mut Vec<String>) -> usize {
     let name = |c: char| c == '_' || c == ':' || c.is_alphanumeric();
     let end = text.find(|c| !name(c)).unwrap_or(text.len());
@@ -110,7 +113,8 @@ fn resolve(path: &str, from: &Module, modules: &BTreeSet<Module>) -> Option<Modu
     modules.contains(&found).then_some(found)
 }
 
-/// Finds a circular import, if there is one. Each module in the result uses the next one, and the last one uses the first.
+/// Finds a circular import, if there is one. Each module in the result uses the next one, and the
+/// last one uses the first.
 #[must_use]
 pub fn circle(imports: &Imports) -> Option<Vec<Module>> {
     let mut done = BTreeSet::new();

@@ -1,4 +1,5 @@
-//! Finds the links and anchors of a Markdown page. It knows only the forms that this repository uses.
+//! Finds the links and anchors of a Markdown page. It knows only the forms that this repository
+//! uses.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,8 @@
 //! `#[test]` for the programs that `e2e::harness` runs.
 //!
-//! They import it with `#[macro_use]`, so that it takes the place of Rust's attribute in all their modules. Under another name, a
-//! test that was marked with Rust's by habit would be dropped without a word.
+//! They import it with `#[macro_use]`, so that it takes the place of Rust's attribute in all their
+//! modules. Under another name, a test that was marked with Rust's by habit would be dropped
+//! without a word.
 
 use proc_macro::TokenStream;
 

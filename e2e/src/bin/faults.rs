@@ -1,5 +1,5 @@
-//! Injects faults into real ensembles: rows of the fault table, random faults for a given time, or histories for Porcupine.
-//! Needs root.
+//! Injects faults into real ensembles: rows of the fault table, random faults for a given time, or
+//! histories for Porcupine. Needs root.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -18,12 +18,14 @@ use e2e::faults::table;
 use e2e::report::say;
 use e2e::servers::Kind;
 
-/// Injects faults into real ensembles, Apache's or ours, while clients write, read and watch. The members run in their
-/// own network namespaces and on their own disks. Reports the longest times without service, lost writes, and whether
-/// the ensemble recovered without human help. Needs root. Everything created on the machine is removed at the end.
+/// Injects faults into real ensembles, Apache's or ours, while clients write, read and watch. The
+/// members run in their own network namespaces and on their own disks. Reports the longest times
+/// without service, lost writes, and whether the ensemble recovered without human help. Needs root.
+/// Everything created on the machine is removed at the end.
 #[derive(Debug, Parser)]
 struct Args {
-    /// Rows to play, in this order; by default all. A name that ends with `*` stands for all rows with this prefix
+    /// Rows to play, in this order; by default all. A name that ends with `*` stands for all rows
+    /// with this prefix
     rows: Vec<String>,
     /// Which servers to test
     #[arg(long, value_enum, default_value_t = Servers::Ours)]
@@ -33,7 +35,8 @@ struct Args {
     /// Number of times that each row is played; the table shows the median of the gaps
     #[arg(long, default_value_t = 1)]
     repeat: usize,
-    /// Number of voters, for the rows that allow it. With --random 3 or 5; by default the seed decides
+    /// Number of voters, for the rows that allow it. With --random 3 or 5; by default the seed
+    /// decides
     #[arg(long)]
     members: Option<usize>,
     /// Only list the rows
@@ -45,8 +48,8 @@ struct Args {
     /// Folder for the servers' logs of every run, and for histories with a violation
     #[arg(long)]
     keep: Option<PathBuf>,
-    /// Only print the results of earlier runs, with Apache's servers and ours side by side. ROWS are files written with
-    /// --json
+    /// Only print the results of earlier runs, with Apache's servers and ours side by side. ROWS
+    /// are files written with --json
     #[arg(long)]
     compare: bool,
     /// Inject random faults instead of playing rows
@@ -55,7 +58,8 @@ struct Args {
     /// Duration of the random faults in seconds
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// Record this many histories with our server, one for each seed from --seed on, and check that they are linearizable
+    /// Record this many histories with our server, one for each seed from --seed on, and check that
+    /// they are linearizable
     #[arg(long, value_name = "N", conflicts_with_all = ["rows", "random", "servers", "members"])]
     histories: Option<u64>,
     /// Add a flaw to the histories, and succeed only if the checker finds it

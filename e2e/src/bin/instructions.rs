@@ -1,7 +1,9 @@
-//! Counts the instructions of the core's hot paths with callgrind, so that a regression shows on a noisy machine too.
-//! A request is decoded, checked, applied and answered. Sockets, the log and the broadcast are not counted.
+//! Counts the instructions of the core's hot paths with callgrind, so that a regression shows on a
+//! noisy machine too. A request is decoded, checked, applied and answered. Sockets, the log and the
+//! broadcast are not counted.
 //!
-//! The figures depend on the compiler and the profile. The recorded ones are from the build that `e2e/cluster/images` makes for CI.
+//! The figures depend on the compiler and the profile. The recorded ones are from the build that
+//! `e2e/cluster/images` makes for CI.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -172,7 +174,8 @@ fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
     Ok(())
 }
 
-/// The same steps as in the server's `clients/sampler`, at a pace that does not depend on callgrind.
+/// The same steps as in the server's `clients/sampler`, at a pace that does not depend on
+/// callgrind.
 struct Sampler {
     gap: AtomicU32,
     samples: Mutex<Samples>,

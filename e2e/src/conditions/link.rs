@@ -1,5 +1,6 @@
-//! Delay and bandwidth between servers. A packet filter hands their packets to `e2e/conditions/slow-link.c` where they arrive.
-//! Held at the sender, they would count against its socket, and TCP would send less than on a real link.
+//! Delay and bandwidth between servers. A packet filter hands their packets to
+//! `e2e/conditions/slow-link.c` where they arrive. Held at the sender, they would count against its
+//! socket, and TCP would send less than on a real link.
 
 use std::io::{BufRead, BufReader};
 use std::ops::RangeInclusive;
@@ -13,7 +14,8 @@ use super::{Conditions, compiled};
 use crate::report::say;
 use crate::tools::{self, run};
 
-/// Slows the packets that arrive in one network namespace, from or for some ports, until it is dropped.
+/// Slows the packets that arrive in one network namespace, from or for some ports, until it is
+/// dropped.
 #[derive(Debug)]
 pub struct SlowLink {
     namespace: String,

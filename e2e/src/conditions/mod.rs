@@ -1,7 +1,9 @@
-//! The conditions of production for an ensemble of the harness: distance between the servers, slow disks, a memory limit.
+//! The conditions of production for an ensemble of the harness: distance between the servers, slow
+//! disks, a memory limit.
 //!
-//! All are imposed from outside the servers' processes, so Apache's and ours meet the same. They need root and
-//! [a lab](crate::faults::lab), so that the machine's own network stays as it is. Clients reach each server without delay.
+//! All are imposed from outside the servers' processes, so Apache's and ours meet the same. They
+//! need root and [a lab](crate::faults::lab), so that the machine's own network stays as it is.
+//! Clients reach each server without delay.
 
 mod link;
 mod memory;
@@ -45,7 +47,8 @@ impl Conditions {
     pub const HELP: &str = "The servers' conditions, with commas: loopback, zones (round trip 2 ms, flush 2 ms), regions (60 ms, 50 Mbit/s), \
         small (256 MiB), or round-trip-ms=N, mbit=N, flush-ms=N, memory-mib=N. All but loopback need root";
 
-    /// Fetches and compiles what these conditions need. Call it before entering a lab, which has no network.
+    /// Fetches and compiles what these conditions need. Call it before entering a lab, which has no
+    /// network.
     pub fn provide(self) -> Result<()> {
         if self.slows_links() {
             link::program()?;
@@ -57,7 +60,8 @@ impl Conditions {
         self.round_trip.is_some() || self.mbit.is_some()
     }
 
-    /// The words to put before one server's command, for its flushes and its memory. Each program there replaces itself with the next.
+    /// The words to put before one server's command, for its flushes and its memory. Each program
+    /// there replaces itself with the next.
     pub fn wrappers(self) -> Result<Vec<OsString>> {
         let mut words = self.flush_wrapper()?;
         // The memory limit comes last, so that it covers the server alone.
@@ -76,7 +80,8 @@ impl Conditions {
         Ok(vec![program.into(), flush.as_micros().to_string().into()])
     }
 
-    /// The options with which a JVM fits into the memory. The last quarter is for threads, buffers and the code itself.
+    /// The options with which a JVM fits into the memory. The last quarter is for threads, buffers
+    /// and the code itself.
     pub(crate) fn java_heap(self) -> Vec<String> {
         let options = |mib| [format!("-Xms{}m", mib / 8), format!("-Xmx{}m", mib / 4 * 3)];
         self.memory_mib.into_iter().flat_map(options).collect()
@@ -138,7 +143,8 @@ pub fn lab_namespace() -> Result<String> {
     Ok(name)
 }
 
-/// A program of `e2e/conditions`. They are in C, because their system calls have no safe form in Rust.
+/// A program of `e2e/conditions`. They are in C, because their system calls have no safe form in
+/// Rust.
 fn compiled(name: &str, library: &str) -> Result<PathBuf> {
     let source = format!("{}/conditions/{name}.c", env!("CARGO_MANIFEST_DIR"));
     tools::c_program(name, source.as_ref(), library)

@@ -38,8 +38,8 @@ pub(super) struct Known {
 /// Meaning of a reply.
 pub(super) struct Answer {
     pub(super) result: Result<Reply, Refusal>,
-    /// The call as it turned out, if it differs from the one recorded. For example, the reply decides whether a watch
-    /// was set.
+    /// The call as it turned out, if it differs from the one recorded. For example, the reply
+    /// decides whether a watch was set.
     pub(super) really: Option<Call>,
     /// The path of the watch that was set, and true if it waits for a node that does not exist.
     pub(super) watches: Option<(String, bool)>,
@@ -78,8 +78,8 @@ impl Choice {
         }
     }
 
-    /// An `exists` with a watch. It returns no value, so it tells the history something only if the node does not
-    /// exist.
+    /// An `exists` with a watch. It returns no value, so it tells the history something only if the
+    /// node does not exist.
     fn wait_for(path: String) -> Self {
         Self {
             request: Request::of(&Ask::Exists {
@@ -313,7 +313,8 @@ fn got(
     Some(answer)
 }
 
-/// Interprets the reply to a write. If there are several changes, the body says whether they were refused.
+/// Interprets the reply to a write. If there are several changes, the body says whether they were
+/// refused.
 fn written(changes: &[Change], reply: &client::Reply) -> Option<Result<Reply, Refusal>> {
     if let [change] = changes {
         let done = match change {

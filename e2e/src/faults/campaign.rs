@@ -1,5 +1,6 @@
-//! Random faults for a given time. The seed decides which ones. Whatever they are, no acknowledged write may be lost
-//! and no promise broken. When all faults are over, all members must serve again within a time limit.
+//! Random faults for a given time. The seed decides which ones. Whatever they are, no acknowledged
+//! write may be lost and no promise broken. When all faults are over, all members must serve again
+//! within a time limit.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -34,7 +35,8 @@ const PROGRESS: Duration = Duration::from_secs(60);
 pub struct Campaign {
     /// Which servers to test.
     pub kind: Kind,
-    /// Number of voters: 3 or 5. With `None`, the seed decides. There is always one observer in addition.
+    /// Number of voters: 3 or 5. With `None`, the seed decides. There is always one observer in
+    /// addition.
     pub voters: Option<usize>,
     /// The conditions under which the servers run.
     pub conditions: Conditions,
@@ -42,8 +44,8 @@ pub struct Campaign {
     pub time: Duration,
     /// Seed for all random decisions. The machine's timing is still different each time.
     pub seed: u64,
-    /// Folder for the log of the faults, and for the servers' files after a failure. `None` means a folder in the
-    /// target folder.
+    /// Folder for the log of the faults, and for the servers' files after a failure. `None` means a
+    /// folder in the target folder.
     pub keep: Option<PathBuf>,
 }
 
@@ -180,8 +182,8 @@ fn rounds(stage: &mut Stage<'_>, random: &mut Rng, time: Duration, log: &mut Log
     let start = Instant::now();
     let mut reported_at = start;
     while start.elapsed() < time {
-        // Files are damaged only while all other members are intact and up to date, and never together with other
-        // faults.
+        // Files are damaged only while all other members are intact and up to date, and never
+        // together with other faults.
         let hurts = random.u64(..6) == 0;
         if hurts && !recover(stage, log)? {
             return Ok(false);
@@ -275,7 +277,8 @@ fn recover(stage: &mut Stage<'_>, log: &mut Log) -> Result<bool> {
     }
 }
 
-/// Injects a fault into a random member, and describes it. Returns `None` if that member's disk has a fault already.
+/// Injects a fault into a random member, and describes it. Returns `None` if that member's disk has
+/// a fault already.
 pub(super) fn begin(
     stage: &mut Stage<'_>,
     random: &mut Rng,
@@ -380,8 +383,9 @@ fn strike(stage: &mut Stage<'_>, fault: Fault, id: u32, other: u32, others: &[u3
     Ok(())
 }
 
-/// Requests new roles for one to three members, whatever other faults there are, and describes the outcome. No member
-/// is removed from the ensemble, because it could not be started again without a person.
+/// Requests new roles for one to three members, whatever other faults there are, and describes the
+/// outcome. No member is removed from the ensemble, because it could not be started again without a
+/// person.
 fn change_votes(stage: &mut Stage<'_>, random: &mut Rng, through: u32) -> String {
     let members = stage.servers().servers.len();
     let changed: BTreeMap<u32, Option<Role>> = (0..=random.usize(..3))
@@ -395,7 +399,8 @@ fn change_votes(stage: &mut Stage<'_>, random: &mut Rng, through: u32) -> String
     format!(": {roles:?}: {outcome}")
 }
 
-/// Repairs the disk and then kills the member. A process that waits for a frozen disk cannot be killed.
+/// Repairs the disk and then kills the member. A process that waits for a frozen disk cannot be
+/// killed.
 fn kill_thawed(stage: &mut Stage<'_>, id: u32) -> Result<()> {
     stage.lab.disk(id).mend()?;
     kill(stage, id)

@@ -128,8 +128,9 @@ fn newest(files: &Path, prefix: &str) -> Result<Vec<PathBuf>> {
     Ok(found.into_iter().map(|(_, path)| path).collect())
 }
 
-/// The record in the middle of the newest log that is long enough: the file, the record's offset, and the length of its
-/// transaction. An older log is useless for this, because nobody may ever read what is older than a snapshot.
+/// The record in the middle of the newest log that is long enough: the file, the record's offset,
+/// and the length of its transaction. An older log is useless for this, because nobody may ever
+/// read what is older than a snapshot.
 fn middle_record(files: &Path) -> Result<(PathBuf, usize, usize)> {
     for path in newest(files, "log.")?.into_iter().rev() {
         let records = records(&fs::read(&path)?);

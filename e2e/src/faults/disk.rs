@@ -1,6 +1,6 @@
-//! The members' disks: folders, or ext4 on a loop device whose image is on disk or in memory. A loop mount can be
-//! frozen and filled. If the memory for the image is full, writes fail with EIO although the file system has free
-//! space.
+//! The members' disks: folders, or ext4 on a loop device whose image is on disk or in memory. A
+//! loop mount can be frozen and filled. If the memory for the image is full, writes fail with EIO
+//! although the file system has free space.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
@@ -25,7 +25,8 @@ pub enum Medium {
         /// Size of the file system in MiB.
         mib: u32,
     },
-    /// ext4 on a loop device, with the image in memory. The memory can be filled up, so that writes fail.
+    /// ext4 on a loop device, with the image in memory. The memory can be filled up, so that writes
+    /// fail.
     Memory {
         /// Size of the file system in MiB.
         mib: u32,
@@ -66,8 +67,8 @@ impl Disk {
         };
         let image = disk.image();
         File::create(&image)?.set_len(u64::from(mib) << 20)?;
-        // Without a journal, a failed write stays a single failure. With one, the whole file system would become
-        // read-only.
+        // Without a journal, a failed write stays a single failure. With one, the whole file system
+        // would become read-only.
         run(Command::new("mkfs.ext4")
             .args(["-q", "-m", "0", "-O", "^has_journal"])
             .arg(&image))?;
@@ -148,7 +149,8 @@ impl Disk {
         fill(&self.mount())
     }
 
-    /// Breaks the disk: writes to blocks that were never written before fail, although the file system has free space.
+    /// Breaks the disk: writes to blocks that were never written before fail, although the file
+    /// system has free space.
     pub fn break_writes(&self) -> Result<()> {
         let Medium::Memory { .. } = self.medium else {
             bail!("only an image in memory can be broken")

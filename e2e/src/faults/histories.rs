@@ -1,5 +1,6 @@
-//! Short histories of go-zookeeper, each with a fault, which Porcupine checks for linearizability. The program in
-//! `e2e/porcupine` records and checks; this module runs the ensembles and injects the faults.
+//! Short histories of go-zookeeper, each with a fault, which Porcupine checks for linearizability.
+//! The program in `e2e/porcupine` records and checks; this module runs the ensembles and injects
+//! the faults.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -29,7 +30,8 @@ use crate::tools;
 /// Options of a run.
 #[derive(Clone, Debug)]
 pub struct Histories {
-    /// One history is recorded for each. A seed decides the ensemble, the faults and the requests, but not the timing.
+    /// One history is recorded for each. A seed decides the ensemble, the faults and the requests,
+    /// but not the timing.
     pub seeds: Range<u64>,
     /// Number of ensembles that run side by side.
     pub labs: usize,
@@ -97,8 +99,8 @@ pub fn run(histories: &Histories) -> Result<()> {
     Ok(())
 }
 
-/// Checks one history of servers that the caller runs, the last of which is an observer. `fault` returns when it is mended, with
-/// its description.
+/// Checks one history of servers that the caller runs, the last of which is an observer. `fault`
+/// returns when it is mended, with its description.
 pub fn around(
     recorder: &Path,
     servers: &[SocketAddr],
@@ -279,7 +281,8 @@ fn addresses(stage: &mut Stage<'_>, except: u32) -> String {
     Vec::from_iter(servers.map(|it| it.address().to_string())).join(",")
 }
 
-/// Injects one or two faults of the random campaign, and lets them last. Files are damaged only while nothing else is wrong.
+/// Injects one or two faults of the random campaign, and lets them last. Files are damaged only
+/// while nothing else is wrong.
 fn inject(stage: &mut Stage<'_>, random: &mut Rng) -> Result<Faults> {
     let is_long = random.u64(..10) == 0;
     let lasts = random.u64(if is_long { 5000..7000 } else { 500..3000 });
@@ -299,8 +302,8 @@ fn inject(stage: &mut Stage<'_>, random: &mut Rng) -> Result<Faults> {
     Ok(faults)
 }
 
-/// Lets two servers lead at once. A leader gives extra time to followers that have kept it waiting before. So if it is cut off
-/// just then, the others often replace it before it notices.
+/// Lets two servers lead at once. A leader gives extra time to followers that have kept it waiting
+/// before. So if it is cut off just then, the others often replace it before it notices.
 fn depose(stage: &mut Stage<'_>, leader: u32) -> Result<Faults> {
     let servers = stage.servers().servers.iter();
     let followers = Vec::from_iter(servers.filter(|it| it.role == Role::Voter && it.id != leader));
@@ -309,7 +312,8 @@ fn depose(stage: &mut Stage<'_>, leader: u32) -> Result<Faults> {
     std::thread::sleep(Duration::from_secs(1));
     slow.iter().try_for_each(|server| server.resume())?;
     stage.watch(Duration::from_millis(100))?;
-    // If the links were cut one by one, a forwarded write would arrive that the leader cannot commit.
+    // If the links were cut one by one, a forwarded write would arrive that the leader cannot
+    // commit.
     stage.lab.network.isolate(leader)?;
     stage.watch(Duration::from_millis(2500))?;
     let line = format!("Depose of server {leader}, the leader");
@@ -357,7 +361,8 @@ impl Recorder {
         writeln!(input, "{line}").context("the recorder has failed; see above")
     }
 
-    /// Ends the history. A server may still exit from a fault of its disk, so the caller can keep `watch`.
+    /// Ends the history. A server may still exit from a fault of its disk, so the caller can keep
+    /// `watch`.
     fn finish(mut self, mut watch: impl FnMut(Duration) -> Result<()>) -> Result<Report> {
         drop(self.child.stdin.take());
         while self.child.try_wait()?.is_none() {
@@ -391,7 +396,8 @@ enum Verdict {
     Linearizable,
     Illegal,
     Timeout,
-    /// It is linearizable, but has too few answers, or lacks a kind of operation, or one during the fault.
+    /// It is linearizable, but has too few answers, or lacks a kind of operation, or one during the
+    /// fault.
     Thin,
 }
 

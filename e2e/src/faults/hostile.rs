@@ -1,5 +1,5 @@
-//! Hostile clients, and clients whose requests are merely very large. Each function returns a summary of its own
-//! outcome. The effect on the other clients is in the table.
+//! Hostile clients, and clients whose requests are merely very large. Each function returns a
+//! summary of its own outcome. The effect on the other clients is in the table.
 
 use std::io::{ErrorKind, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -55,7 +55,8 @@ pub(super) fn ask_create(path: String, flags: i32) -> Ask {
     })
 }
 
-/// Sends a `multi`. Returns the error of the operation that failed, if one did: the reply itself has none.
+/// Sends a `multi`. Returns the error of the operation that failed, if one did: the reply itself
+/// has none.
 pub(super) fn multi(client: &mut Client, all: Vec<Ask>) -> Result<Option<i32>> {
     let reply = client.call(&Request::of(&Ask::Multi(all)))?;
     let results = read_results(&mut Reader::new(reply.body))?;
@@ -79,7 +80,8 @@ pub(super) fn in_multis(
     Ok(())
 }
 
-/// Waits until the server has deleted the children of [`ROOT`], and tells how long that took from the first to the last.
+/// Waits until the server has deleted the children of [`ROOT`], and tells how long that took from
+/// the first to the last.
 fn await_deletion(addresses: &[SocketAddr]) -> Result<String> {
     let mut client = client(addresses)?;
     let mut count = || {
@@ -210,8 +212,8 @@ pub fn large_writes(addresses: &[SocketAddr]) -> Result<String> {
     Ok(format!("{done} of 600 writes done"))
 }
 
-/// Has 400 different ACLs of a thousand entries checked by each request, for five seconds and on all servers. Half of the 60
-/// clients read, and half write.
+/// Has 400 different ACLs of a thousand entries checked by each request, for five seconds and on
+/// all servers. Half of the 60 clients read, and half write.
 pub fn costly_checks(addresses: &[SocketAddr]) -> Result<String> {
     let paths: Vec<String> = (0..400).map(|n| format!("{ROOT}/{n}")).collect();
     let mut owner = client(addresses)?;
@@ -262,7 +264,8 @@ pub fn many_watches(addresses: &[SocketAddr]) -> Result<String> {
     })
 }
 
-/// Sends this many `setWatches` on each of 20 connections. `paths` gets a name that differs for each request.
+/// Sends this many `setWatches` on each of 20 connections. `paths` gets a name that differs for
+/// each request.
 fn set_watches(
     addresses: &[SocketAddr],
     requests: usize,
@@ -296,7 +299,8 @@ fn set_watches(
     ))
 }
 
-/// Authenticates with a name of 900 kB, which would go to the leader with each of a thousand writes.
+/// Authenticates with a name of 900 kB, which would go to the leader with each of a thousand
+/// writes.
 pub fn long_name(addresses: &[SocketAddr]) -> Result<String> {
     let mut client = client(&addresses[..1])?;
     if client
@@ -312,8 +316,8 @@ pub fn long_name(addresses: &[SocketAddr]) -> Result<String> {
     ))
 }
 
-/// Creates children whose names all have the same hash in Java. No names are known to collide in our servers, because each
-/// process has a random seed.
+/// Creates children whose names all have the same hash in Java. No names are known to collide in
+/// our servers, because each process has a random seed.
 pub fn colliding_names(addresses: &[SocketAddr]) -> Result<String> {
     let name = |n: usize| {
         (0..15)
@@ -325,7 +329,8 @@ pub fn colliding_names(addresses: &[SocketAddr]) -> Result<String> {
     Ok("20,000 nodes created".to_owned())
 }
 
-/// Creates 200,000 children of one node, as many as possible of them ephemeral. Lists them again and again, and ends their session.
+/// Creates 200,000 children of one node, as many as possible of them ephemeral. Lists them again
+/// and again, and ends their session.
 pub fn wide_tree(addresses: &[SocketAddr]) -> Result<String> {
     let mut client = client(addresses)?;
     let mut ephemeral = 0;
@@ -346,7 +351,8 @@ pub fn wide_tree(addresses: &[SocketAddr]) -> Result<String> {
     ))
 }
 
-/// Creates a chain of 5,000 nodes, each below the last, and deletes it again. A recursive watch covers them all.
+/// Creates a chain of 5,000 nodes, each below the last, and deletes it again. A recursive watch
+/// covers them all.
 pub fn deep_tree(addresses: &[SocketAddr]) -> Result<String> {
     let mut client = client(addresses)?;
     let (path, mode) = (ROOT.to_owned(), 1);

@@ -1,4 +1,5 @@
-//! Attackers that claim to be somebody else: another client, or a server. Each function returns a summary of its outcome.
+//! Attackers that claim to be somebody else: another client, or a server. Each function returns a
+//! summary of its outcome.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -47,8 +48,8 @@ pub(super) fn steal_session(addresses: &[SocketAddr]) -> Result<String> {
     Ok("refused; the owner has kept its connection and its lock".to_owned())
 }
 
-/// Calls the server ports from the clients' address. Asks for all data as an unknown observer, then claims to be each voter with
-/// a later epoch, and then a thousand other servers.
+/// Calls the server ports from the clients' address. Asks for all data as an unknown observer, then
+/// claims to be each voter with a later epoch, and then a thousand other servers.
 pub(super) fn pose_as_servers(addresses: &[SocketAddr]) -> Result<String> {
     let info = |id| LearnerInfo {
         id: ServerId(id),
@@ -98,7 +99,8 @@ pub(super) fn pose_as_servers(addresses: &[SocketAddr]) -> Result<String> {
     ))
 }
 
-/// Sends bytes to a port of a server. `None` if it does not take them: of Apache's servers, only the leader has a quorum port.
+/// Sends bytes to a port of a server. `None` if it does not take them: of Apache's servers, only
+/// the leader has a quorum port.
 fn call(server: SocketAddr, port: u16, bytes: &[u8]) -> Option<TcpStream> {
     let mut stream =
         TcpStream::connect_timeout(&SocketAddr::new(server.ip(), port), LISTENS).ok()?;

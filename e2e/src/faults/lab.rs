@@ -1,9 +1,9 @@
-//! Environment for faults: a network namespace for the clients with a bridge in it, and a namespace for each member,
-//! linked to that bridge. The machine's own network is not touched.
+//! Environment for faults: a network namespace for the clients with a bridge in it, and a namespace
+//! for each member, linked to that bridge. The machine's own network is not touched.
 //!
-//! However a run ends, a janitor process removes everything that the run has created. The janitor waits until the run's
-//! end of a pipe is closed, either by the run itself or by the kernel. If the janitor is killed too, the next run
-//! cleans up.
+//! However a run ends, a janitor process removes everything that the run has created. The janitor
+//! waits until the run's end of a pipe is closed, either by the run itself or by the kernel. If the
+//! janitor is killed too, the next run cleans up.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
@@ -23,7 +23,8 @@ use crate::report::say;
 use crate::tools;
 
 const PREFIX: &str = "zkf";
-/// Folder with a lock file for each run. Later runs use the locks to find out which runs still exist.
+/// Folder with a lock file for each run. Later runs use the locks to find out which runs still
+/// exist.
 const STATE: &str = "/run/zookeeper-faults";
 const CLEAN: &str = include_str!("../../faults/clean");
 /// Shell script of the janitor. It ignores the signals that end the run.
@@ -45,8 +46,9 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Creates namespaces and disks for `members` members. The calling thread, and everything that it starts from now
-    /// on, moves to the clients' namespace. So use [`in_lab`], which creates a thread for this.
+    /// Creates namespaces and disks for `members` members. The calling thread, and everything that
+    /// it starts from now on, moves to the clients' namespace. So use [`in_lab`], which creates a
+    /// thread for this.
     fn new(members: u32, medium: Medium) -> Result<Self> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         tools::fault_tools()?;
@@ -133,7 +135,8 @@ impl Lab {
 
 impl Drop for Lab {
     fn drop(&mut self) {
-        // This happens only after a failure. The janitor has already reported what it could not remove.
+        // This happens only after a failure. The janitor has already reported what it could not
+        // remove.
         if let Err(error) = self.remove() {
             say(format!("{}: {error:#}", self.name));
         }

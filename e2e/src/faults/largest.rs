@@ -1,5 +1,5 @@
-//! Runs every operation at its largest legal size, and measures how long each one blocks the server's main loop, which
-//! serves everybody.
+//! Runs every operation at its largest legal size, and measures how long each one blocks the
+//! server's main loop, which serves everybody.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -23,8 +23,8 @@ const BYTES: usize = 1_000_000;
 const FRAME_BYTES: usize = 0xfffff;
 /// Limits for long turns of the main loop, in ms. The servers' histogram has the same ones.
 const LONG_MS: [u64; 4] = [20, 50, 200, 1000];
-/// Each operation is played below each of these nodes. Its shortest time counts: a turn also gets long if the system lets
-/// another process run.
+/// Each operation is played below each of these nodes. Its shortest time counts: a turn also gets
+/// long if the system lets another process run.
 const ROOTS: [&str; 3] = ["/a", "/b", "/c"];
 
 struct Meter<'a> {
@@ -34,7 +34,8 @@ struct Meter<'a> {
     exceeded: BTreeMap<String, u64>,
 }
 
-/// Runs the operations one after the other. Returns a list of those that caused a turn of more than 20 ms.
+/// Runs the operations one after the other. Returns a list of those that caused a turn of more than
+/// 20 ms.
 pub(super) fn operations(addresses: &[SocketAddr]) -> Result<String> {
     let mut meter = Meter {
         addresses,
@@ -176,7 +177,8 @@ impl Meter<'_> {
         self.multi("the most events", vec![set(root.to_owned()); changes])
     }
 
-    /// A hundred clients with this many identities besides their address. They watch everything below `path`.
+    /// A hundred clients with this many identities besides their address. They watch everything
+    /// below `path`.
     fn watchers(&self, path: &str, identities: usize) -> Result<Vec<Client>> {
         let watcher = |_| {
             let (mut watcher, path) = (connect(self.addresses)?, path.to_owned());
@@ -201,7 +203,8 @@ impl Meter<'_> {
         )
     }
 
-    /// Requests and events that reach [`limits::ACL_CHECKED_ENTRIES`]. Each node has an ACL of its own, and only its last entry matches.
+    /// Requests and events that reach [`limits::ACL_CHECKED_ENTRIES`]. Each node has an ACL of its
+    /// own, and only its last entry matches.
     fn acl_checks(&mut self, root: &str) -> Result<()> {
         authenticate(&mut self.client, limits::IDENTITIES - 1)?;
         for (name, scheme, entries) in [

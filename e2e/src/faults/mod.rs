@@ -1,5 +1,6 @@
-//! Faults on real processes. Ensembles run under load in their own network namespaces, on disks that can be frozen,
-//! filled and broken. Each run reports what the clients saw, and whether any acknowledged write was lost.
+//! Faults on real processes. Ensembles run under load in their own network namespaces, on disks
+//! that can be frozen, filled and broken. Each run reports what the clients saw, and whether any
+//! acknowledged write was lost.
 
 mod calls;
 pub mod campaign;

@@ -1,5 +1,5 @@
-//! The members' network links. Each direction between two members can be cut by itself. Links can also be slowed down
-//! or unplugged.
+//! The members' network links. Each direction between two members can be cut by itself. Links can
+//! also be slowed down or unplugged.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -80,7 +80,8 @@ impl Network {
         self.cut_one_way(other, one)
     }
 
-    /// Drops all packets between a member and all other members. It stops hearing all of them at the same moment.
+    /// Drops all packets between a member and all other members. It stops hearing all of them at
+    /// the same moment.
     pub(super) fn isolate(&mut self, id: u32) -> Result<()> {
         let mut others = (1..=self.members).filter(|other| *other != id);
         let directions = others.clone().flat_map(|other| [(id, other), (other, id)]);
@@ -153,8 +154,8 @@ impl Network {
         Ok(())
     }
 
-    /// Writes a member's packet filter. It drops the packets that the member must not receive, and those that it must
-    /// not send to the clients.
+    /// Writes a member's packet filter. It drops the packets that the member must not receive, and
+    /// those that it must not send to the clients.
     fn apply(&self, id: u32) -> Result<()> {
         if id == CLIENTS {
             return Ok(());

@@ -1,5 +1,5 @@
-//! Sessions that read without pause, at first one for each member. They measure the longest time without any answer,
-//! and the longest time that a single session got none.
+//! Sessions that read without pause, at first one for each member. They measure the longest time
+//! without any answer, and the longest time that a single session got none.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

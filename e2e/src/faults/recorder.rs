@@ -1,6 +1,6 @@
-//! Sessions that record every request and reply for the history checker. They read, write and watch the same few nodes,
-//! and create ephemeral ones. They also lose their connections, and are closed or left to expire. If a reply does not
-//! arrive, the outcome stays unknown.
+//! Sessions that record every request and reply for the history checker. They read, write and watch
+//! the same few nodes, and create ephemeral ones. They also lose their connections, and are closed
+//! or left to expire. If a reply does not arrive, the outcome stays unknown.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -34,7 +34,8 @@ struct Shared {
     history: Mutex<Vec<Event>>,
     next_op: AtomicU64,
     next_value: AtomicU64,
-    /// Error codes that the checker does not know, with their number. The outcome of these requests stays unknown.
+    /// Error codes that the checker does not know, with their number. The outcome of these requests
+    /// stays unknown.
     odd: Mutex<BTreeMap<i32, usize>>,
 }
 
@@ -256,7 +257,8 @@ impl<'a> Recording<'a> {
         }
     }
 
-    /// Sends a few requests at once. Sometimes it leaves the connection, closes the session or lets it expire instead.
+    /// Sends a few requests at once. Sometimes it leaves the connection, closes the session or lets
+    /// it expire instead.
     fn step(&mut self, client: &mut Client) -> Result<(), End> {
         if self.shared.stopped() {
             return Err(End::Broken);

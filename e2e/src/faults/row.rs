@@ -86,7 +86,8 @@ impl Outcome {
     }
 }
 
-/// Folder for the logs and histories of all runs. With `None`, they are kept only if a promise was broken.
+/// Folder for the logs and histories of all runs. With `None`, they are kept only if a promise was
+/// broken.
 pub type Keep<'a> = Option<&'a Path>;
 
 /// Plays a row once.
@@ -199,8 +200,8 @@ fn put_away(
     Ok(())
 }
 
-/// The machine's load average over the last minute. It is part of the result, because other programs influence the
-/// gaps.
+/// The machine's load average over the last minute. It is part of the result, because other
+/// programs influence the gaps.
 #[must_use]
 pub fn load_average() -> String {
     let text = fs::read_to_string("/proc/loadavg").unwrap_or_default();

@@ -24,7 +24,8 @@ const MEMORY: Medium = Medium::Memory {
     mib: 128,
     memory_mib: 160,
 };
-/// The log is allocated in small pieces, so a full disk has an effect at once. There are frequent snapshots.
+/// The log is allocated in small pieces, so a full disk has an effect at once. There are frequent
+/// snapshots.
 const SMALL_FILES: &[&str] = &["preAllocSize=64", "snapCount=2000"];
 
 /// A row with three voters and plain folders.
@@ -474,8 +475,8 @@ fn stutter(stage: &mut Stage<'_>, ids: &[u32]) -> Result<()> {
     stage.watch(Duration::from_secs(15))
 }
 
-/// Cuts the connections between a member and all other members, but not those to the clients. `true` in `its_own` drops
-/// the packets that the member sends, `false` those that it receives.
+/// Cuts the connections between a member and all other members, but not those to the clients.
+/// `true` in `its_own` drops the packets that the member sends, `false` those that it receives.
 fn cut(stage: &mut Stage<'_>, id: u32, its_own: &[bool]) -> Result<()> {
     let others = stage.others(id);
     stage.strike();
@@ -500,7 +501,8 @@ fn partial_partition(stage: &mut Stage<'_>) -> Result<()> {
         stage.lab.network.cut(5, id)?;
     }
     stage.watch(AFTER)?;
-    // All votes are equal except for the server id, so every server that hears of server 5 prefers it.
+    // All votes are equal except for the server id, so every server that hears of server 5 prefers
+    // it.
     stage.hush()?;
     stage.strike();
     // Server 5 notices that the leader is gone, as all others do.
@@ -613,8 +615,8 @@ fn damage(stage: &mut Stage<'_>, damage: Damage) -> Result<()> {
     stage.servers().server(follower).start()
 }
 
-/// Damages a member that has acknowledged everything. The other member that has done so is stopped, and the third one
-/// lags behind.
+/// Damages a member that has acknowledged everything. The other member that has done so is stopped,
+/// and the third one lags behind.
 fn lagging(stage: &mut Stage<'_>, damage: Damage) -> Result<()> {
     let behind = stage.follower()?;
     stage.servers().server(behind).kill()?;

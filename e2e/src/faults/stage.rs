@@ -1,6 +1,6 @@
-//! An ensemble under load, into which faults are injected. The stage records when a fault begins, and restarts
-//! processes that exit, as a process manager would. At the end it reports what the clients saw, and whether any
-//! acknowledged write was lost.
+//! An ensemble under load, into which faults are injected. The stage records when a fault begins,
+//! and restarts processes that exit, as a process manager would. At the end it reports what the
+//! clients saw, and whether any acknowledged write was lost.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,13 +23,14 @@ use crate::writers::Writers;
 const POLL: Duration = Duration::from_millis(20);
 /// Delay before a process that has exited is restarted.
 const RESTART: Duration = Duration::from_secs(1);
-/// Number of further batches that proves that writes continue. Fewer could be requests that were already in flight.
+/// Number of further batches that proves that writes continue. Fewer could be requests that were
+/// already in flight.
 const GOES_ON: usize = 40;
 const RECORDERS: usize = 4;
 /// Time without any change after which members count as equal.
 const QUIET: Duration = Duration::from_millis(300);
-/// How long all members must serve before the ensemble counts as recovered. A leader that was cut off may not have
-/// noticed yet that nobody follows it.
+/// How long all members must serve before the ensemble counts as recovered. A leader that was cut
+/// off may not have noticed yet that nobody follows it.
 const STABLE: Duration = Duration::from_secs(2);
 
 /// Settings of a stage.
@@ -112,8 +113,8 @@ impl<'a> Stage<'a> {
         let mut ensemble = Ensemble::prepare(&spec)?;
         for id in &setting.first {
             let server = ensemble.server(*id);
-            // The other members are not running yet, so these cannot ask them whether the ensemble existed before. This
-            // file says that it did not.
+            // The other members are not running yet, so these cannot ask them whether the ensemble
+            // existed before. This file says that it did not.
             fs::write(server.data_dir().join("initialize"), "")?;
             server.start()?;
         }
@@ -134,7 +135,8 @@ impl<'a> Stage<'a> {
         Ok(stage)
     }
 
-    /// A stage for servers whose clients run elsewhere. The methods that ask the load must not be called.
+    /// A stage for servers whose clients run elsewhere. The methods that ask the load must not be
+    /// called.
     pub(super) fn without_load(lab: &'a mut Lab, ensemble: Ensemble, kind: Kind) -> Self {
         Self {
             lab,
@@ -170,7 +172,8 @@ impl<'a> Stage<'a> {
         self.struck.get_or_insert_with(Instant::now);
     }
 
-    /// Repairs all links and disks, and records that the fault ends now. The recovery time counts from here.
+    /// Repairs all links and disks, and records that the fault ends now. The recovery time counts
+    /// from here.
     pub fn heal(&mut self) -> Result<()> {
         self.lab.heal()?;
         self.healed = Some(Instant::now());
@@ -258,7 +261,8 @@ impl<'a> Stage<'a> {
         self.load().recorder.hush(false);
     }
 
-    /// Waits until writes are acknowledged continuously. Returns false if that does not happen within `max_wait`.
+    /// Waits until writes are acknowledged continuously. Returns false if that does not happen
+    /// within `max_wait`.
     pub fn writes_go_on(&mut self, max_wait: Duration) -> Result<bool> {
         let acknowledged = self.load().writers.acknowledged();
         let (start, goal) = (Instant::now(), acknowledged.count() + GOES_ON);
@@ -324,8 +328,9 @@ impl<'a> Stage<'a> {
         (load.recorder.events(), load.writers.acknowledged().count())
     }
 
-    /// Waits until all members have served under one leader for a while, and writes continue. Returns the time that
-    /// this took since the end of the fault, or `None` if it takes longer than `max_wait`.
+    /// Waits until all members have served under one leader for a while, and writes continue.
+    /// Returns the time that this took since the end of the fault, or `None` if it takes longer
+    /// than `max_wait`.
     pub fn recover(&mut self, max_wait: Duration) -> Result<Option<Duration>> {
         let start = *self.healed.get_or_insert_with(Instant::now);
         let mut well_since = None;
@@ -358,8 +363,9 @@ impl<'a> Stage<'a> {
         leaders.count() == 1 && answers.into_iter().all(serves)
     }
 
-    /// Waits until each voter votes. A voter that has lost its history takes part without a vote for a while. If
-    /// another disk were damaged in that time, there might be no quorum left that has all data.
+    /// Waits until each voter votes. A voter that has lost its history takes part without a vote
+    /// for a while. If another disk were damaged in that time, there might be no quorum left that
+    /// has all data.
     pub fn wait_votes(&mut self, max_wait: Duration) -> Result<bool> {
         self.wait_all(max_wait, |server| {
             let mode = server.srvr().map(|srvr| srvr.mode);
@@ -367,7 +373,8 @@ impl<'a> Stage<'a> {
         })
     }
 
-    /// Waits until all members serve under one leader. Returns false if that takes longer than `max_wait`.
+    /// Waits until all members serve under one leader. Returns false if that takes longer than
+    /// `max_wait`.
     pub(super) fn wait_well(&mut self, max_wait: Duration) -> Result<bool> {
         self.wait_all(max_wait, |_| true)
     }
@@ -384,8 +391,8 @@ impl<'a> Stage<'a> {
         Ok(false)
     }
 
-    /// Stops the load and judges the run. Members that do not serve by now are restarted first, so that their data can
-    /// be checked.
+    /// Stops the load and judges the run. Members that do not serve by now are restarted first, so
+    /// that their data can be checked.
     pub fn end(mut self) -> Result<(Verdict, PathBuf)> {
         let end = Instant::now();
         for (id, (times, how)) in self.take_ends() {
@@ -472,8 +479,9 @@ impl<'a> Stage<'a> {
 
 impl Drop for Stage<'_> {
     fn drop(&mut self) {
-        // A process that waits for a frozen disk cannot be killed. So repair the disks before the servers are killed.
-        // Errors are ignored: there is nothing left to do about them here, and the janitor cleans up afterwards.
+        // A process that waits for a frozen disk cannot be killed. So repair the disks before the
+        // servers are killed. Errors are ignored: there is nothing left to do about them here, and
+        // the janitor cleans up afterwards.
         let _ = self.lab.heal();
     }
 }

@@ -1,5 +1,5 @@
-//! A very large number of sessions in one thread, which all reconnect when their server fails; and clients that never
-//! read.
+//! A very large number of sessions in one thread, which all reconnect when their server fails; and
+//! clients that never read.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -33,7 +33,8 @@ const RETRY: Duration = Duration::from_millis(100);
 const SCAN: Duration = Duration::from_millis(50);
 /// Open files that this process needs besides the sessions.
 const OTHER_FILES: u64 = 200;
-/// Part of the sessions that must be connected, as numerator and denominator. A few are always late.
+/// Part of the sessions that must be connected, as numerator and denominator. A few are always
+/// late.
 const ALL: [usize; 2] = [99, 100];
 
 #[derive(Debug, Default)]
@@ -79,8 +80,8 @@ impl Storm {
         Ok(storm)
     }
 
-    /// Makes each session send one of these `setWatches` after every later handshake. It then counts as connected
-    /// only when it has the reply. Only the first call has an effect.
+    /// Makes each session send one of these `setWatches` after every later handshake. It then
+    /// counts as connected only when it has the reply. Only the first call has an effect.
     pub fn set_watches(&self, requests: &[Request]) {
         let frames = requests
             .iter()
@@ -111,7 +112,8 @@ impl Storm {
         self.counts.expired.store(0, Ordering::Relaxed);
     }
 
-    /// Waits until 99 % of the sessions are connected. Returns the time since the last mark as text.
+    /// Waits until 99 % of the sessions are connected. Returns the time since the last mark as
+    /// text.
     pub fn settle(&mut self, max_wait: Duration) -> Result<String> {
         let needed = self.count * ALL[0] / ALL[1];
         let connected = || self.counts.connected.load(Ordering::Relaxed);
@@ -147,7 +149,8 @@ impl Storm {
     }
 }
 
-/// Raises the limit of open files as far as allowed. Returns how many of `count` connections fit below it.
+/// Raises the limit of open files as far as allowed. Returns how many of `count` connections fit
+/// below it.
 #[must_use]
 pub fn room_for(count: usize) -> usize {
     if raise_limit(count).is_err() {
@@ -379,7 +382,8 @@ impl Deaf {
     /// Number of connections that the servers have closed.
     #[must_use]
     pub fn closed(&self) -> usize {
-        // The unread data would come before a normal end. So only a reset can be seen without reading everything.
+        // The unread data would come before a normal end. So only a reset can be seen without
+        // reading everything.
         let closed = |stream: &&TcpStream| !matches!(stream.take_error(), Ok(None));
         self.0.iter().filter(closed).count()
     }

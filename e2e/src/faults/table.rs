@@ -1,4 +1,5 @@
-//! Formats the fault table from the outcomes: one line for each row and kind of servers, or both kinds side by side.
+//! Formats the fault table from the outcomes: one line for each row and kind of servers, or both
+//! kinds side by side.
 
 use std::fs;
 use std::path::PathBuf;
@@ -83,7 +84,8 @@ pub fn line(outcomes: &[Outcome]) -> String {
     )
 }
 
-/// Shows Apache's servers and ours side by side, from the JSON lines that earlier runs have written.
+/// Shows Apache's servers and ours side by side, from the JSON lines that earlier runs have
+/// written.
 pub fn compare(files: &[PathBuf]) -> Result<String> {
     let mut outcomes: Vec<Outcome> = Vec::new();
     for path in files {

@@ -1,5 +1,5 @@
-//! The result of a run with faults: gaps, acknowledged and lost writes, and the violations that the history checker has
-//! found.
+//! The result of a run with faults: gaps, acknowledged and lost writes, and the violations that the
+//! history checker has found.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -14,7 +14,8 @@ use super::recorder::{Recorded, answered};
 use crate::ack::{self, Log};
 use crate::check;
 
-/// Timeout for the members' trees to become equal. Abandoned sessions expire in this time, and their nodes are deleted.
+/// Timeout for the members' trees to become equal. Abandoned sessions expire in this time, and
+/// their nodes are deleted.
 const SETTLE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(500);
 
@@ -81,7 +82,8 @@ impl Verdict {
     fn judge_trees(&mut self, logs: &[Log], serving: &[SocketAddr]) -> Result<()> {
         let start = Instant::now();
         let tree = loop {
-            // Reading large trees can take longer than the timeout, and sessions may expire between one tree and the next.
+            // Reading large trees can take longer than the timeout, and sessions may expire between
+            // one tree and the next.
             let has_settled = start.elapsed() > SETTLE;
             match check::equal_trees(serving) {
                 Ok(tree) => break tree,

@@ -29,7 +29,8 @@ const NETWORK: &str = "/run/netns/zke2e";
 /// This machine's address in it.
 pub const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 245, 0, 1);
 
-/// Runs `work` in the network of the project's cluster, where it reaches Services, and where pods reach its servers.
+/// Runs `work` in the network of the project's cluster, where it reaches Services, and where pods
+/// reach its servers.
 pub fn in_network(work: impl FnOnce() -> Result<()> + Send) -> Result<()> {
     let inside = || {
         let network = File::open(NETWORK)?;
@@ -59,8 +60,8 @@ pub enum Image {
 }
 
 impl Image {
-    /// The image's name for `e2e/cluster/images`, its name on this project's own cluster, and the variable that
-    /// contains its name on other clusters.
+    /// The image's name for `e2e/cluster/images`, its name on this project's own cluster, and the
+    /// variable that contains its name on other clusters.
     fn names(self) -> [&'static str; 3] {
         match self {
             Self::Bed => ["bed", "localhost/zk-bed:e2e", "ZK_E2E_IMAGE_BED"],
@@ -125,8 +126,9 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Finds the cluster to test on: the one in `KUBECONFIG`, or else this project's own if `ZK_E2E_KUBERNETES` is set.
-    /// The latter is started with `NODES` nodes, by default three. Without either variable, the test is ignored.
+    /// Finds the cluster to test on: the one in `KUBECONFIG`, or else this project's own if
+    /// `ZK_E2E_KUBERNETES` is set. The latter is started with `NODES` nodes, by default three.
+    /// Without either variable, the test is ignored.
     pub fn find() -> Result<&'static Self> {
         static CLUSTER: OnceLock<Cluster> = OnceLock::new();
         static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -173,20 +175,23 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// True if the cluster has this capability. A test that cannot do without it calls `needs::cluster`.
+    /// True if the cluster has this capability. A test that cannot do without it calls
+    /// `needs::cluster`.
     #[must_use]
     pub fn can(&self, capability: Capability) -> bool {
         self.capabilities.contains(&capability)
     }
 
-    /// The functions that inject faults, for a test that also has steps without them. Others call `needs::faults`.
+    /// The functions that inject faults, for a test that also has steps without them. Others call
+    /// `needs::faults`.
     #[must_use]
     pub fn faults(&self) -> Option<Faults> {
         self.allows(Capability::RunOnNodes, "faults")
             .then(Faults::new)
     }
 
-    /// True if a test can take the steps that need this capability. Otherwise says that they are left out, which fails a long part of `.ci/check`.
+    /// True if a test can take the steps that need this capability. Otherwise says that they are
+    /// left out, which fails a long part of `.ci/check`.
     #[must_use]
     pub fn allows(&self, capability: Capability, steps: &str) -> bool {
         if !self.can(capability) {
@@ -197,9 +202,9 @@ impl Cluster {
         self.can(capability)
     }
 
-    /// The name of an image for use in pods. On the project's own cluster, the first call builds and loads the image.
-    /// On other clusters, push the image to a registry that the cluster can read, and set its variable
-    /// `ZK_E2E_IMAGE_...`.
+    /// The name of an image for use in pods. On the project's own cluster, the first call builds
+    /// and loads the image. On other clusters, push the image to a registry that the cluster can
+    /// read, and set its variable `ZK_E2E_IMAGE_...`.
     pub fn image(&self, image: Image) -> Result<String> {
         let [name, here, variable] = image.names();
         if let Ok(elsewhere) = std::env::var(variable) {
@@ -217,8 +222,9 @@ impl Cluster {
         Ok(here.to_owned())
     }
 
-    /// Gives a loaded image another name. The program stays the same, so that a test can change the image. On clusters
-    /// other than the project's own, the variable `ZK_E2E_IMAGE_NODE_NEXT` contains the other name.
+    /// Gives a loaded image another name. The program stays the same, so that a test can change the
+    /// image. On clusters other than the project's own, the variable `ZK_E2E_IMAGE_NODE_NEXT`
+    /// contains the other name.
     pub fn retag(&self, image: &str, other: &str) -> Result<String> {
         if let Ok(elsewhere) = std::env::var("ZK_E2E_IMAGE_NODE_NEXT") {
             return Ok(elsewhere);
@@ -242,8 +248,8 @@ impl Cluster {
         Ok(other.to_owned())
     }
 
-    /// The id of the user as which a pod's first container runs. Debian's containerd does not report it to the kubelet,
-    /// so on the project's own cluster it is read from the process.
+    /// The id of the user as which a pod's first container runs. Debian's containerd does not
+    /// report it to the kubelet, so on the project's own cluster it is read from the process.
     pub fn user_of(&self, pod: &Value) -> Result<u64> {
         let container = &pod["status"]["containerStatuses"][0];
         if !self.can(Capability::RunOnNodes) {
@@ -308,8 +314,8 @@ impl Cluster {
         Ok(Some(serde_json::from_str(&text)?))
     }
 
-    /// Calls `probe` until it finds something. The API server may be unreachable for a while; any other error ends the
-    /// wait.
+    /// Calls `probe` until it finds something. The API server may be unreachable for a while; any
+    /// other error ends the wait.
     pub fn wait<T>(
         &self,
         what: &str,
@@ -352,7 +358,8 @@ fn unanswered(error: &anyhow::Error) -> bool {
     signs.iter().any(|sign| text.contains(sign))
 }
 
-/// The folder in which `.ci/packages` puts kubectl and helm, in the versions that match the cluster.
+/// The folder in which `.ci/packages` puts kubectl and helm, in the versions that match the
+/// cluster.
 fn tools_dir() -> PathBuf {
     let cache = std::env::var_os("ZK_E2E_CACHE").map_or_else(
         || {

@@ -14,7 +14,8 @@ pub struct SlowDns<'a> {
 }
 
 impl<'a> SlowDns<'a> {
-    /// Restarts CoreDNS with the longer times. Returns `None` on other clusters, whose DNS stays as it is.
+    /// Restarts CoreDNS with the longer times. Returns `None` on other clusters, whose DNS stays as
+    /// it is.
     pub fn begin(cluster: &'a Cluster) -> Result<Option<Self>> {
         if !cluster.can(Capability::ChangeAddOns) {
             return Ok(None);

@@ -1,4 +1,5 @@
-//! A `ZooKeeperEnsemble` on the cluster, as a user works with it: its manifest, `kubectl scale` and its status.
+//! A `ZooKeeperEnsemble` on the cluster, as a user works with it: its manifest, `kubectl scale` and
+//! its status.
 
 use std::time::Duration;
 
@@ -182,7 +183,8 @@ impl<'a> Ensemble<'a> {
             .with_context(|| format!("there is no ensemble {}", self.name))
     }
 
-    /// Waits until `probe` finds something in the ensemble's state. The error contains the last state.
+    /// Waits until `probe` finds something in the ensemble's state. The error contains the last
+    /// state.
     pub fn wait<T>(
         &self,
         what: &str,
@@ -243,8 +245,8 @@ impl<'a> Ensemble<'a> {
         format!("{name}-{suffix}.{namespace}.svc.cluster.local:{CLIENT_PORT}")
     }
 
-    /// `host:port` of the headless Service, whose name resolves to all members, ready or not. It is best for a load,
-    /// which finds out by itself which members serve.
+    /// `host:port` of the headless Service, whose name resolves to all members, ready or not. It is
+    /// best for a load, which finds out by itself which members serve.
     #[must_use]
     pub fn headless_service(&self) -> String {
         self.service("headless")

@@ -1,4 +1,5 @@
-//! Injects faults into the project's own cluster, with the scripts of `e2e/cluster`. `fault --help` describes them.
+//! Injects faults into the project's own cluster, with the scripts of `e2e/cluster`. `fault --help`
+//! describes them.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -56,7 +57,8 @@ impl Faults {
         run(Command::new(script(name)).args(arguments), "").map(drop)
     }
 
-    /// Drops packets between a pod and its peers. Peers are names of pods, or addresses. An empty list means everybody.
+    /// Drops packets between a pod and its peers. Peers are names of pods, or addresses. An empty
+    /// list means everybody.
     pub fn part_from(self, namespace: &str, pod: &str, way: Way, peers: &[&str]) -> Result<()> {
         let action = match way {
             Way::Cut => "cut",
@@ -121,8 +123,8 @@ impl Faults {
         self.call("fault", &["part", part.name(), "start"])
     }
 
-    /// Slows down a part of the control plane, as long as the returned value exists. The part stalls for `stall` in
-    /// every period of `every`.
+    /// Slows down a part of the control plane, as long as the returned value exists. The part
+    /// stalls for `stall` in every period of `every`.
     pub fn slow_part(self, part: Part, stall: Duration, every: Duration) -> Result<Slow> {
         let ms = |duration: Duration| duration.as_millis().to_string();
         let child = Command::new(script("fault"))

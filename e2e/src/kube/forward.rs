@@ -1,7 +1,7 @@
 //! Access to the cluster for clients outside of it, with `kubectl port-forward`.
 //!
-//! It ends together with the pod that it leads to. A load that must outlive the members runs inside the cluster instead
-//! (`load`).
+//! It ends together with the pod that it leads to. A load that must outlive the members runs inside
+//! the cluster instead (`load`).
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -53,7 +53,8 @@ impl Forward {
             let errors = String::from_utf8_lossy(&output.stderr).into_owned();
             bail!("cannot forward a port to {target}: {line}{errors}");
         };
-        // kubectl prints a line for each connection. Read them, because it blocks when the pipe is full.
+        // kubectl prints a line for each connection. Read them, because it blocks when the pipe is
+        // full.
         std::thread::spawn(move || lines.lines().map_while(Result::ok).for_each(drop));
         let stderr = child.stderr.take().expect("stderr is piped");
         std::thread::spawn(move || {

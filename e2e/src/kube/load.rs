@@ -1,4 +1,5 @@
-//! The load generator as a pod next to the ensemble. Its clients outlive every member, and it works on any cluster.
+//! The load generator as a pod next to the ensemble. Its clients outlive every member, and it works
+//! on any cluster.
 
 use std::time::{Duration, Instant};
 
@@ -28,7 +29,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// A steady load of about 700 writes a second, which leaves room for everything else on a small machine.
+    /// A steady load of about 700 writes a second, which leaves room for everything else on a small
+    /// machine.
     #[must_use]
     pub fn steady(connect: &str) -> Self {
         Self {
@@ -67,7 +69,8 @@ impl<'a> Load<'a> {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let mut manifest = pod(name, &image, &arguments);
         if let Some(node) = &plan.node {
-            // This leaves the decision to the scheduler, which binds the pod only to a node that can take it.
+            // This leaves the decision to the scheduler, which binds the pod only to a node that
+            // can take it.
             manifest.push_str(&format!(
                 "  nodeSelector: {{kubernetes.io/hostname: {node}}}\n"
             ));
@@ -133,14 +136,15 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// Pauses the load while it compares the trees of `members` (`IP:PORT`). Returns the number of nodes.
+    /// Pauses the load while it compares the trees of `members` (`IP:PORT`). Returns the number of
+    /// nodes.
     pub fn compare(&self, members: &[String]) -> Result<usize> {
         let nodes: Result<usize, String> = self.ask(&["compare", &members.join(" ")])?;
         nodes.map_err(anyhow::Error::msg)
     }
 
-    /// Stops the load, compares the trees of `members` (`HOST:PORT`) and checks every acknowledgement. If there is a
-    /// problem, the log of all writes is saved to a file.
+    /// Stops the load, compares the trees of `members` (`HOST:PORT`) and checks every
+    /// acknowledgement. If there is a problem, the log of all writes is saved to a file.
     pub fn finish(self, members: &[String]) -> Result<Verdict> {
         let members: Vec<&str> = members.iter().map(String::as_str).collect();
         let verdict: Verdict = self.ask(&[&["stop"], members.as_slice()].concat())?;

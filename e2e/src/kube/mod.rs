@@ -1,7 +1,7 @@
 //! Tests on a real Kubernetes: the cluster in `KUBECONFIG`, or this project's own (`e2e/cluster`).
 //!
-//! Everything goes through `kubectl` and `helm`, as a user would do it, and is read as JSON. This code does not use the
-//! operator's types, so the tests see only what a user sees.
+//! Everything goes through `kubectl` and `helm`, as a user would do it, and is read as JSON. This
+//! code does not use the operator's types, so the tests see only what a user sees.
 
 pub mod bed;
 pub mod cluster;

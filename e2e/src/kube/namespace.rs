@@ -1,4 +1,5 @@
-//! A namespace for one test. If the test fails, the state of the namespace is saved to a file before it is deleted.
+//! A namespace for one test. If the test fails, the state of the namespace is saved to a file
+//! before it is deleted.
 
 use std::time::Duration;
 
@@ -25,7 +26,8 @@ pub struct Namespace<'a> {
 }
 
 impl<'a> Namespace<'a> {
-    /// Creates the namespace `NAME-PROCESS`. As in a company's cluster, it enforces restricted pods, a label and a quota.
+    /// Creates the namespace `NAME-PROCESS`. As in a company's cluster, it enforces restricted
+    /// pods, a label and a quota.
     pub fn create(cluster: &'a Cluster, name: &str) -> Result<Self> {
         let name = format!("{name}-{}", std::process::id());
         let metadata = json!({
@@ -47,7 +49,8 @@ impl<'a> Namespace<'a> {
         Ok(namespace)
     }
 
-    /// Replaces the limits of the quota. Returns once they are counted, because all pods are refused until then.
+    /// Replaces the limits of the quota. Returns once they are counted, because all pods are
+    /// refused until then.
     pub fn set_quota(&self, hard: &Value) -> Result<()> {
         let quota = json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "team"}, "spec": {"hard": hard}});
         self.apply(&quota.to_string())?;
@@ -104,7 +107,8 @@ impl<'a> Namespace<'a> {
         self.kubectl(&[&["exec", pod, "--"], command].concat())
     }
 
-    /// Waits until `probe` finds something in the object. The error contains the last state of the object.
+    /// Waits until `probe` finds something in the object. The error contains the last state of the
+    /// object.
     pub fn wait<T>(
         &self,
         what: &str,
@@ -131,14 +135,15 @@ impl<'a> Namespace<'a> {
         })
     }
 
-    /// Runs a pod with one container until it ends, and returns its log. If the pod fails, the error contains the log.
+    /// Runs a pod with one container until it ends, and returns its log. If the pod fails, the
+    /// error contains the log.
     pub fn run_to_end(&self, manifest: &str, pod: &str, max_wait: Duration) -> Result<String> {
         self.apply(manifest)?;
         self.wait_end(pod, max_wait)
     }
 
-    /// Waits until a pod with one container has ended, deletes it and returns its log. If the pod failed, the error
-    /// contains the log.
+    /// Waits until a pod with one container has ended, deletes it and returns its log. If the pod
+    /// failed, the error contains the log.
     pub fn wait_end(&self, pod: &str, max_wait: Duration) -> Result<String> {
         let what = format!("pod {pod} to end");
         let phase = self.wait(&what, ["pod", pod], max_wait, |object| {
@@ -153,8 +158,8 @@ impl<'a> Namespace<'a> {
         Ok(log)
     }
 
-    /// Marks the test as passed and deletes the namespace. Returns when its pods are gone. Kubernetes deletes the rest
-    /// in the background.
+    /// Marks the test as passed and deletes the namespace. Returns when its pods are gone.
+    /// Kubernetes deletes the rest in the background.
     pub fn passed(mut self) -> Result<()> {
         self.passed = true;
         self.cluster
@@ -226,8 +231,8 @@ pub fn condition(object: &Value, kind: &str) -> bool {
     })
 }
 
-/// The beginning of a manifest for a restricted pod with one container. The caller can append more keys of the
-/// container, at the indentation of the others.
+/// The beginning of a manifest for a restricted pod with one container. The caller can append more
+/// keys of the container, at the indentation of the others.
 #[must_use]
 pub fn pod(name: &str, image: &str, arguments: &[&str]) -> String {
     let arguments = serde_json::to_string(arguments).expect("strings are JSON");

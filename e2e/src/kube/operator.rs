@@ -1,4 +1,5 @@
-//! The operator under test. It is installed once with its chart, and has only the rights that the chart gives it.
+//! The operator under test. It is installed once with its chart, and has only the rights that the
+//! chart gives it.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -55,8 +56,8 @@ impl Operator {
         std::env::var("ZK_E2E_OPERATOR").is_ok_and(|how| how == "there")
     }
 
-    /// Installs or upgrades the operator with its chart, with two replicas. Returns when both are ready and one of them
-    /// is active.
+    /// Installs or upgrades the operator with its chart, with two replicas. Returns when both are
+    /// ready and one of them is active.
     pub fn install(self) -> Result<()> {
         let namespace = format!(
             "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: {NAMESPACE}\n  labels:\n    \
@@ -199,7 +200,8 @@ impl Operator {
         self.cluster.kubectl(&["get", "--raw", &path])
     }
 
-    /// The sum of all series of a metric with these labels, from the active pod. `None` if there is no such series.
+    /// The sum of all series of a metric with these labels, from the active pod. `None` if there is
+    /// no such series.
     pub fn metric(self, name: &str, labels: &[(&str, &str)]) -> Result<Option<f64>> {
         let text = self.metrics_of(&self.wait_acting()?)?;
         Ok(sum(&text, name, labels))
@@ -214,8 +216,8 @@ impl Operator {
         Ok(())
     }
 
-    /// Checks an operator's log. An API server that has just started denies requests that it allows a moment later. So
-    /// each denied request in the log is checked again.
+    /// Checks an operator's log. An API server that has just started denies requests that it allows
+    /// a moment later. So each denied request in the log is checked again.
     fn check_log(self, pod: &str, log: &str) -> Result<()> {
         for refusal in refusals(log) {
             let Refusal {
@@ -248,8 +250,8 @@ impl Operator {
         Ok(())
     }
 
-    /// Starts an additional operator as a single pod. It has the Deployment's template and account, its own lease, and
-    /// these environment variables. It is not restarted when it ends.
+    /// Starts an additional operator as a single pod. It has the Deployment's template and account,
+    /// its own lease, and these environment variables. It is not restarted when it ends.
     pub fn start_alone(self, pod: &str, variables: &[(&str, &str)]) -> Result<()> {
         let mut deployment = self
             .deployment()?
@@ -298,7 +300,8 @@ impl Operator {
 
     /// Checks the log of an operator of [`Self::start_alone`], and removes the operator.
     pub fn remove_alone(self, pod: &str) -> Result<()> {
-        // An operator can finish its work before the kubelet reports its start, and until then the kubelet refuses the log.
+        // An operator can finish its work before the kubelet reports its start, and until then the
+        // kubelet refuses the log.
         let what = format!("the kubelet to report the start of operator {pod}");
         self.cluster.wait(&what, MAX_WAIT, || {
             let phase = self.kubectl(&["get", "pod", pod, "--output=jsonpath={.status.phase}"])?;
@@ -322,7 +325,8 @@ struct Refusal {
     namespace: Option<String>,
 }
 
-/// Finds the denied requests in a log: `User "A" cannot list resource "pods" in API group "" in the namespace "n"`.
+/// Finds the denied requests in a log:
+/// `User "A" cannot list resource "pods" in API group "" in the namespace "n"`.
 fn refusals(log: &str) -> BTreeSet<Refusal> {
     let refused = |line: &str| {
         let line = line.replace('\\', "");

@@ -1,4 +1,5 @@
-//! Observes an ensemble's pods during a change: which ones go and come, in which order, and how many are away at once.
+//! Observes an ensemble's pods during a change: which ones go and come, in which order, and how
+//! many are away at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Child, Stdio};

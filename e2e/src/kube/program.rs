@@ -16,7 +16,8 @@ pub fn run(command: &mut Command, input: &str) -> Result<String> {
         .with_context(|| format!("cannot run {name}"))?;
     let mut stdin = child.stdin.take().expect("stdin is piped");
     let text = input.to_owned();
-    // Errors are ignored: if a program ends without reading all input, it reports the reason itself.
+    // Errors are ignored: if a program ends without reading all input, it reports the reason
+    // itself.
     let feed = std::thread::spawn(move || drop(stdin.write_all(text.as_bytes())));
     let output = child.wait_with_output()?;
     feed.join().expect("the writer does not panic");

@@ -1,4 +1,5 @@
-//! The StatefulSet `zk` with three of Apache's servers, as the source of a take-over. It has the Services `zk` and `zk-headless`.
+//! The StatefulSet `zk` with three of Apache's servers, as the source of a take-over. It has the
+//! Services `zk` and `zk-headless`.
 
 use std::process::Command;
 
@@ -16,16 +17,19 @@ use crate::servers::MAX_WAIT;
 /// The manner of a chart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The official image with its defaults, a second volume for the log, and a probe that needs a quorum.
+    /// The official image with its defaults, a second volume for the log, and a probe that needs a
+    /// quorum.
     Official,
     /// Bitnami's image, user and probe.
     Bitnami,
-    /// Ids from 0 as in CloudPirates' chart. As with pravega's operator, the membership is dynamic, and only ready pods have names.
+    /// Ids from 0 as in CloudPirates' chart. As with pravega's operator, the membership is dynamic,
+    /// and only ready pods have names.
     Dynamic,
 }
 
 impl Source {
-    /// Creates the objects on the project's own cluster, and waits until the servers serve. Java remembers addresses for a second.
+    /// Creates the objects on the project's own cluster, and waits until the servers serve. Java
+    /// remembers addresses for a second.
     pub fn create(self, namespace: &Namespace<'_>) -> Result<()> {
         show(Command::new(script("images")).args(["--load", self.image()]))?;
         let service = |name: &str, mut spec: Value| {
@@ -141,7 +145,8 @@ impl Source {
     }
 }
 
-/// Gives the membership the version of a transaction, as it has after servers have joined one by one.
+/// Gives the membership the version of a transaction, as it has after servers have joined one by
+/// one.
 fn reconfigure(namespace: &Namespace<'_>) -> Result<()> {
     let forward = Forward::start(namespace, "pod/zk-0", 2181)?;
     let mut client = Client::connect(forward.address, MAX_WAIT)?;

@@ -1,5 +1,5 @@
-//! Ensembles of real servers on loopback: Apache's, ours, or a mix of both. Tests can kill and pause them. They end
-//! when the ensemble is dropped.
+//! Ensembles of real servers on loopback: Apache's, ours, or a mix of both. Tests can kill and
+//! pause them. They end when the ensemble is dropped.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
@@ -25,7 +25,8 @@ mod observer_masters;
 mod spec;
 mod surroundings;
 
-/// Timeout for a server to start serving, for an election, and so on. It is far longer than any of them should take.
+/// Timeout for a server to start serving, for an election, and so on. It is far longer than any of
+/// them should take.
 pub const MAX_WAIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
 
@@ -430,8 +431,8 @@ impl Ensemble {
         self.servers.iter().map(Server::address).collect()
     }
 
-    /// Redirects member `id`'s connections to this port of another member through a relay. Takes effect at the next
-    /// start of member `id`.
+    /// Redirects member `id`'s connections to this port of another member through a relay. Takes
+    /// effect at the next start of member `id`.
     pub fn relay(&mut self, id: u32, port: u16) -> Result<Relay> {
         let relay = Relay::to(port)?;
         let path = self.server(id).dir.join("zoo.cfg");
@@ -465,8 +466,8 @@ impl Ensemble {
         })
     }
 
-    /// The members that report themselves as leader. There can be more than one, as long as an old leader has not
-    /// noticed that it was replaced.
+    /// The members that report themselves as leader. There can be more than one, as long as an old
+    /// leader has not noticed that it was replaced.
     #[must_use]
     pub fn leaders(&self) -> Vec<u32> {
         let leads = |server: &&Server| server.srvr().is_some_and(|srvr| srvr.mode == "leader");
@@ -507,8 +508,8 @@ impl Ensemble {
         Ok(dir.keep())
     }
 
-    /// Marks the test as passed: stops the servers and deletes their files. Without this call, dropping the ensemble
-    /// prints the ends of the logs and keeps all files.
+    /// Marks the test as passed: stops the servers and deletes their files. Without this call,
+    /// dropping the ensemble prints the ends of the logs and keeps all files.
     pub fn passed(mut self) -> Result<()> {
         for server in &mut self.servers {
             server.check_alive()?;
@@ -523,7 +524,8 @@ impl Ensemble {
 
 impl Drop for Ensemble {
     fn drop(&mut self) {
-        // Errors are ignored: dropping must not fail, and a process that cannot be killed is already gone.
+        // Errors are ignored: dropping must not fail, and a process that cannot be killed is
+        // already gone.
         let _ = self.kill_all();
         let Some(dir) = self.dir.take() else { return };
         for server in &self.servers {

@@ -8,7 +8,8 @@ use super::{Ensemble, MAX_WAIT, Server, Spec, four_letter_word, wait_for};
 use crate::config::{Place, Role, free_port};
 
 impl Spec {
-    /// Sets `observerMasterPort`. That is one port for all, so each member gets a loopback address of its own.
+    /// Sets `observerMasterPort`. That is one port for all, so each member gets a loopback address
+    /// of its own.
     pub fn with_observer_masters(self) -> Result<Self> {
         let place = |last| Place {
             address: Ipv4Addr::new(127, 0, 0, last),
@@ -36,7 +37,8 @@ impl Ensemble {
         voters.map(|it| count(it).unwrap_or(0)).collect()
     }
 
-    /// Waits until all observers serve behind followers, and returns [how many each has](Self::observers_of_voters).
+    /// Waits until all observers serve behind followers, and returns [how many each
+    /// has](Self::observers_of_voters).
     pub fn wait_observer_masters(&mut self) -> Result<Vec<usize>> {
         let counts = wait_for("all observers to learn from followers", MAX_WAIT, || {
             let (leader, counts) = (self.wait_leader()? as usize, self.observers_of_voters());

@@ -28,7 +28,8 @@ impl Kind {
         }
     }
 
-    /// Builds or downloads everything that these servers need. The place where they start may have no network.
+    /// Builds or downloads everything that these servers need. The place where they start may have
+    /// no network.
     pub fn provide(self) -> Result<()> {
         match self {
             Self::Ours => tools::node().map(drop),
@@ -63,7 +64,8 @@ impl Spec {
     #[must_use]
     pub fn mixed(members: Vec<(Kind, Role)>) -> Self {
         let java = ["-Xms128m", "-Xmx768m"].map(str::to_owned).to_vec();
-        // On two cores, the tests would never reach the threads that every larger machine has. Apache ignores the key.
+        // On two cores, the tests would never reach the threads that every larger machine has.
+        // Apache ignores the key.
         let threads =
             std::env::var("ZK_E2E_CLIENT_THREADS").map(|count| format!("clientThreads={count}"));
         Self {

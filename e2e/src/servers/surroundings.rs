@@ -10,7 +10,8 @@ use crate::conditions::{SlowLink, lab_namespace};
 use crate::config::Place;
 
 impl Spec {
-    /// The words before a server's command. Each program there replaces itself with the next, so the child process is the server.
+    /// The words before a server's command. Each program there replaces itself with the next, so
+    /// the child process is the server.
     pub(super) fn wrappers(&self, place: &Place) -> Result<Vec<OsString>> {
         let mut words = Vec::new();
         if let Some(namespace) = &place.namespace {

@@ -1,4 +1,5 @@
-//! Tests the rules: `promtool` runs their unit tests, each alert has a runbook, and the chart installs the plain files.
+//! Tests the rules: `promtool` runs their unit tests, each alert has a runbook, and the chart
+//! installs the plain files.
 
 use std::collections::BTreeSet;
 use std::fs;

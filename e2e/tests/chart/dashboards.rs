@@ -1,4 +1,5 @@
-//! Tests that the chart delivers the dashboards to Grafana. The test `alerts` of the suite runs their queries.
+//! Tests that the chart delivers the dashboards to Grafana. The test `alerts` of the suite runs
+//! their queries.
 
 use std::collections::BTreeSet;
 use std::fs;

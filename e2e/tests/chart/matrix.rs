@@ -1,4 +1,5 @@
-//! Checks the rendered chart for many values: what must always be there, what certain values change, and which are refused.
+//! Checks the rendered chart for many values: what must always be there, what certain values
+//! change, and which are refused.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -114,7 +115,8 @@ fn pods(objects: &[Value]) -> Result<[&Value; 2]> {
     Ok([&deployment["spec"]["template"]["spec"], &test["spec"]])
 }
 
-/// Checks that a pod meets the restricted Pod Security Standard, and that its root file system is read-only.
+/// Checks that a pod meets the restricted Pod Security Standard, and that its root file system is
+/// read-only.
 fn check_restricted(name: &str, pod: &Value) -> Result<()> {
     let all = &pod["securityContext"];
     ensure!(all["runAsNonRoot"] == true, "{name}: {all}");

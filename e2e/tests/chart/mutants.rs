@@ -1,4 +1,5 @@
-//! Puts mistakes into the rules. Their unit tests must find each. A quick run tries only a share of the mistakes.
+//! Puts mistakes into the rules. Their unit tests must find each. A quick run tries only a share of
+//! the mistakes.
 
 use std::fs;
 use std::process::Command;
@@ -9,8 +10,8 @@ use serde_json::{Value, json};
 use crate::alerts::{documents, items, rules};
 use crate::render::tool;
 
-/// One mistake in each line: a part of a rule's name, a part of its expression, the replacement, and a part of the name
-/// of the unit test that must fail.
+/// One mistake in each line: a part of a rule's name, a part of its expression, the replacement,
+/// and a part of the name of the unit test that must fail.
 const MISTAKES: &str = r#"
 epoch:median | (0.5, | (1, | has missed the handover
 epoch:median | (0.5, | (0, | one member stays in an old epoch
@@ -178,7 +179,8 @@ impl Lab {
         })
     }
 
-    /// A rule file in which the rules whose names contain `name` are changed. It only has their group, to save time.
+    /// A rule file in which the rules whose names contain `name` are changed. It only has their
+    /// group, to save time.
     fn mutant(&self, name: &str, change: impl Fn(&mut Value)) -> Result<Value> {
         for group in items(&self.rules["groups"]) {
             let mut changed = group.clone();
@@ -194,7 +196,8 @@ impl Lab {
         anyhow::bail!("the mutant of {name} equals the rules")
     }
 
-    /// True if one of the chosen tests passes with the right rules of the mutant's group, and fails with the mutant.
+    /// True if one of the chosen tests passes with the right rules of the mutant's group, and fails
+    /// with the mutant.
     fn finds(&self, mutant: &Value, chosen: impl Fn(&Value) -> bool) -> Result<bool> {
         let name = &mutant["groups"][0]["name"];
         let right = items(&self.rules["groups"]).find(|group| group["name"] == *name);

@@ -33,7 +33,8 @@ fn rights<'a>(rules: impl IntoIterator<Item = &'a Value>) -> Result<BTreeSet<Rig
     Ok(rights)
 }
 
-/// A list of permissions in the chart's `files/rbac.yaml`, which is generated from `operator/src/permissions.rs`.
+/// A list of permissions in the chart's `files/rbac.yaml`, which is generated from
+/// `operator/src/permissions.rs`.
 fn listed(part: &str) -> Result<BTreeSet<Right>> {
     let text = std::fs::read_to_string(chart().join("files/rbac.yaml"))?;
     let lists: Value = serde_yaml::from_str(&text)?;
@@ -44,7 +45,8 @@ fn listed(part: &str) -> Result<BTreeSet<Right>> {
     )
 }
 
-/// The permissions of the operator's account in a namespace, or in the whole cluster if `namespace` is `None`.
+/// The permissions of the operator's account in a namespace, or in the whole cluster if `namespace`
+/// is `None`.
 fn bound(objects: &[Value], namespace: Option<&str>) -> Result<BTreeSet<Right>> {
     let (binding, role) = match namespace {
         Some(_) => ("RoleBinding", "Role"),

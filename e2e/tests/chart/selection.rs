@@ -1,5 +1,6 @@
-//! Tests the chart under a Prometheus that selects as kube-prometheus-stack does: it ignores every PodMonitor and PrometheusRule
-//! without the label of its own release. The test makes the selection, and promtool evaluates the rules.
+//! Tests the chart under a Prometheus that selects as kube-prometheus-stack does: it ignores every
+//! PodMonitor and PrometheusRule without the label of its own release. The test makes the
+//! selection, and promtool evaluates the rules.
 
 use std::fs;
 use std::process::Command;

@@ -104,7 +104,8 @@ fn median_ms(times: usize, mut work: impl FnMut() -> Result<()>) -> Result<f64> 
     Ok(1000.0 * median(&took).context("nothing was timed")?.as_secs_f64())
 }
 
-/// The shortest round trip that the kernel has seen from the leader to a follower. Its mean would include delayed acknowledgements.
+/// The shortest round trip that the kernel has seen from the leader to a follower. Its mean would
+/// include delayed acknowledgements.
 fn round_trip_ms(leader: &Server) -> Result<f64> {
     let namespace = leader.place.namespace.as_ref().context("no namespace")?;
     let filter = format!("sport = {}", leader.ports.quorum);
@@ -120,7 +121,8 @@ fn round_trip_ms(leader: &Server) -> Result<f64> {
         .parse()?)
 }
 
-/// The time of a flush by the server's own metric. It is the median of some means, so that one stall of the machine does not decide.
+/// The time of a flush by the server's own metric. It is the median of some means, so that one
+/// stall of the machine does not decide.
 fn flush_ms(leader: &Server, client: &mut Client) -> Result<f64> {
     let sum_and_count = || -> Result<(f64, f64)> {
         let mntr = four_letter_word(leader.address(), "mntr")?;

@@ -1,4 +1,5 @@
-//! Writes, and reads after `sync`, are linearizable under faults, and the checker notices if they are not.
+//! Writes, and reads after `sync`, are linearizable under faults, and the checker notices if they
+//! are not.
 
 use std::ops::Range;
 

@@ -1,4 +1,5 @@
-//! Plays a few faults on real processes in every build. Needs root. `cargo run -p e2e --bin faults` plays all of them.
+//! Plays a few faults on real processes in every build. Needs root. `cargo run -p e2e --bin faults`
+//! plays all of them.
 
 #[macro_use]
 extern crate e2e_attribute;
@@ -27,7 +28,8 @@ fn main() -> std::process::ExitCode {
     e2e::harness::main()
 }
 
-/// Waits for the previous test. Tests run one at a time, because each uses all cores and measures times.
+/// Waits for the previous test. Tests run one at a time, because each uses all cores and measures
+/// times.
 fn alone(name: &str) -> MutexGuard<'static, ()> {
     static LOCK: Mutex<()> = Mutex::new(());
     let guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
@@ -35,7 +37,8 @@ fn alone(name: &str) -> MutexGuard<'static, ()> {
     guard
 }
 
-/// Plays one row of the fault table. Fails if a promise is broken or if the ensemble does not recover by itself.
+/// Plays one row of the fault table. Fails if a promise is broken or if the ensemble does not
+/// recover by itself.
 fn bears(name: &str) -> Result<Outcome> {
     let _alone = alone(name);
     let row = rows::find(name).context("there is no such row")?;
@@ -83,8 +86,8 @@ fn zeros_in_the_middle_of_a_log_cost_nothing() -> Result<()> {
     bears("log-block-lagging").map(|_| ())
 }
 
-/// Plays a row in which a client misbehaves. The leader must stay, and the writes of other clients must hardly pause.
-/// `expected` is a part of the attacker's summary.
+/// Plays a row in which a client misbehaves. The leader must stay, and the writes of other clients
+/// must hardly pause. `expected` is a part of the attacker's summary.
 fn shrugs_off(name: &str, expected: &str) -> Result<()> {
     let outcome = bears(name)?;
     ensure!(outcome.what.contains(expected), "{outcome:#?}");

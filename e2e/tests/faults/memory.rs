@@ -1,4 +1,5 @@
-//! Applications that run away, under the kernel's own memory limits. No member may be killed. `ZK_E2E_MEMORY_MIB` chooses one limit.
+//! Applications that run away, under the kernel's own memory limits. No member may be killed.
+//! `ZK_E2E_MEMORY_MIB` chooses one limit.
 
 use std::net::SocketAddr;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -115,7 +116,8 @@ fn acls_sessions_and_watches_grow_without_end() -> Result<()> {
     })
 }
 
-/// Runs a story that fills `/jobs`, beside a client that holds a lock. Then cleans up as an administrator would.
+/// Runs a story that fills `/jobs`, beside a client that holds a lock. Then cleans up as an
+/// administrator would.
 fn play(story: fn(&mut Lab, &mut Ensemble) -> Result<()>) -> Result<()> {
     let _alone = crate::alone("memory limits");
     Kind::Ours.provide()?;
@@ -207,7 +209,8 @@ fn members_fail(lab: &mut Lab, ensemble: &mut Ensemble) -> Result<()> {
         let sets = vec![Request::set("/state", &vec![8; STATE_BYTES], -1); 10];
         (0..megabytes / 5).try_for_each(|_| writer.pipeline(&sets)?[9].read::<Stat>().map(drop))
     };
-    // First it gets the rest from the log. Then it is so far behind that it needs a snapshot, while it still has its tree.
+    // First it gets the rest from the log. Then it is so far behind that it needs a snapshot, while
+    // it still has its tree.
     for megabytes in [100, 700] {
         lab.network.slow(slow, 8000)?;
         rewrite(megabytes)?;

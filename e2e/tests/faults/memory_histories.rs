@@ -1,10 +1,13 @@
-//! The judge for memory: seeded histories of all that changes what a server holds, on real servers with their real allocator.
+//! The judge for memory: seeded histories of all that changes what a server holds, on real servers
+//! with their real allocator.
 //!
 //! 1. Counted bytes bound the real ones: at rest, and at the peak.
-//! 2. What a member could hold it can load again: from its files, from the leader's log, and from a snapshot while nodes change.
+//! 2. What a member could hold it can load again: from its files, from the leader's log, and from a
+//!    snapshot while nodes change.
 //! 3. Every reserve has an end.
 //!
-//! `ZK_E2E_MEMORY_SEEDS=3..4` chooses the histories. `node/core/tests/room.rs` judges who gets the reserves.
+//! `ZK_E2E_MEMORY_SEEDS=3..4` chooses the histories. `node/core/tests/room.rs` judges who gets the
+//! reserves.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -94,7 +97,8 @@ fn spec() -> Spec {
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// Creates nodes with this much data, and an ACL of their own with this many entries, until that is refused.
+    /// Creates nodes with this much data, and an ACL of their own with this many entries, until
+    /// that is refused.
     Fill(usize, usize),
     /// The same with ephemeral nodes of many sessions. It ends in the reserves.
     FillWithLocks(usize),
@@ -116,7 +120,8 @@ enum Step {
     Resize,
 }
 
-/// The tree is filled, thinned, and filled with something else, because that leaves the most holes. Anything can happen in between.
+/// The tree is filled, thinned, and filled with something else, because that leaves the most holes.
+/// Anything can happen in between.
 fn history(rng: &mut Rng) -> Vec<Step> {
     let mut steps = Vec::new();
     for round in 0..2 + rng.usize(..2) {
@@ -425,7 +430,8 @@ impl World {
             Ok((snapshots(self.ensemble.server(leader))? != before).then_some(()))
         })?;
         self.ensemble.server(id).pause()?;
-        // The newest nodes are the last in the snapshot. These are three times the room for their copies.
+        // The newest nodes are the last in the snapshot. These are three times the room for their
+        // copies.
         let mut left = 3 * Budget::tightest(self.mib << 20).of(Share::Snapshots);
         let until = std::time::Instant::now() + STALL;
         for some in self.nodes.rchunks(batch(self.largest())) {
@@ -465,7 +471,8 @@ impl World {
     }
 }
 
-/// The tree, its vacant slots, the recent transactions, the allocator's four parts, and half of what the budget leaves the program.
+/// The tree, its vacant slots, the recent transactions, the allocator's four parts, and half of
+/// what the budget leaves the program.
 fn allowed_at_rest(total: usize, fill: Fill) -> usize {
     let full = Budget::tightest(total);
     let vacant = full.tree_limit().saturating_sub(fill.limit as usize) + full.slack();

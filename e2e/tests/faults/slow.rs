@@ -1,4 +1,5 @@
-//! Slow is not dead. These tests count elections, and only report times. `ZK_E2E_SERVERS=apache` gives Apache's.
+//! Slow is not dead. These tests count elections, and only report times. `ZK_E2E_SERVERS=apache`
+//! gives Apache's.
 
 use std::time::{Duration, Instant};
 
@@ -138,7 +139,8 @@ fn twenty_minutes_across_regions_with_a_joining_observer_have_no_election() -> R
     })
 }
 
-/// Writes sizes from 1 byte to 1 MB to ten nodes. Six of these take about half of a link. Any lost connection is an error.
+/// Writes sizes from 1 byte to 1 MB to ten nodes. Six of these take about half of a link. Any lost
+/// connection is an error.
 fn write_until(mut client: Client, seed: u64, end: Instant) -> Result<usize> {
     let mut random = fastrand::Rng::with_seed(seed);
     let paths = Vec::from_iter((0..10).map(|n| format!("/{seed}-{n}")));

@@ -1,4 +1,5 @@
-//! Real applications work with the guide's settings while the leader is killed and all members restart. Only at full depth.
+//! Real applications work with the guide's settings while the leader is killed and all members
+//! restart. Only at full depth.
 
 use std::sync::{Mutex, PoisonError};
 

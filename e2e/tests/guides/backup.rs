@@ -68,7 +68,8 @@ fn on_the_cluster_a_backup_outlives_the_members_volumes() -> Result<()> {
     terminal.open(PAGE)?;
     terminal.save("AWS_REGION", "bucket.env")?;
     terminal.add_to_spec("restore: {}")?;
-    // Only the project's own cluster can reach a test's S3 server, which `tests/kubernetes/backup.rs` uses.
+    // Only the project's own cluster can reach a test's S3 server, which
+    // `tests/kubernetes/backup.rs` uses.
     terminal
         .shell("sed -i 's/url: s3:.*/volume: {size: 1Gi}/' demo.yaml; grep 'volume:' demo.yaml")?;
     terminal.shell("zke -n $OWN_NAMESPACE -e demo create /saved")?;
@@ -91,7 +92,8 @@ fn add_backup(terminal: &mut Terminal, s3: &S3) -> Result<()> {
     terminal.add_to_spec("restore: {}")
 }
 
-/// Deletes and restores [`CONFIG`] in both ways. The page's time becomes one before that. In the end the backup has `/later`, too.
+/// Deletes and restores [`CONFIG`] in both ways. The page's time becomes one before that. In the
+/// end the backup has `/later`, too.
 fn undo_mistakes(terminal: &mut Terminal) -> Result<()> {
     let (backup, delete) = (
         "zke -s s3://backups/zookeeper/prod/demo",

@@ -1,7 +1,7 @@
 //! Installs from a clone and from a release, in an empty folder outside the checkout.
 //!
-//! The release is the folder `ZK_RELEASE`, given by its absolute path. Without that, it is made from the programs of the
-//! tests' images.
+//! The release is the folder `ZK_RELEASE`, given by its absolute path. Without that, it is made
+//! from the programs of the tests' images.
 
 mod arm;
 mod deploy;
@@ -341,7 +341,8 @@ fn check_programs(terminal: &mut Terminal) -> Result<()> {
     Ok(())
 }
 
-/// Opens the guide in an empty folder outside the checkout. A link lets `serving` find the ensemble there.
+/// Opens the guide in an empty folder outside the checkout. A link lets `serving` find the ensemble
+/// there.
 fn go_outside(terminal: &mut Terminal) -> Result<TempDir> {
     let outside = tempfile::tempdir()?;
     terminal.give(outside.path())?;
@@ -405,7 +406,8 @@ const UNINSTALL: &str =
 const DELETE_CRDS: &str = "unalias kubectl
 kubectl delete crd --ignore-not-found zookeeper{ensembles,accesses}.zookeeper.ensemble.dev";
 
-/// Asks for the same programs as `e2e/cluster/images`, so that one build serves both. The further images would take too long.
+/// Asks for the same programs as `e2e/cluster/images`, so that one build serves both. The further
+/// images would take too long.
 const MAKE_RELEASE: &str = r#"programs=$(.ci/static images zookeeper-node zookeeper-operator zke load instructions)
 rm -rf "$FOLDER"
 export GNUPGHOME=$(mktemp -d)

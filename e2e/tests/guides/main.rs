@@ -1,7 +1,9 @@
-//! Runs the commands of the README and of `docs/guide`, as they stand there, and checks their effect.
+//! Runs the commands of the README and of `docs/guide`, as they stand there, and checks their
+//! effect.
 //!
-//! Each page has a module of its name. That names each shell block by words which only this block contains, in a call of
-//! `Terminal::run` or `Terminal::start`. Blocks for Kubernetes run if there is a cluster, as in `tests/kubernetes`.
+//! Each page has a module of its name. That names each shell block by words which only this block
+//! contains, in a call of `Terminal::run` or `Terminal::start`. Blocks for Kubernetes run if there
+//! is a cluster, as in `tests/kubernetes`.
 
 #[macro_use]
 extern crate e2e_attribute;

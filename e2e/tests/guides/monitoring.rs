@@ -91,7 +91,8 @@ pub(crate) fn open_the_page(terminal: &mut Terminal) -> Result<()> {
     )
 }
 
-/// Defines a kind of the Prometheus operator, with any content. Returns the definition's name, unless the cluster had it already.
+/// Defines a kind of the Prometheus operator, with any content. Returns the definition's name,
+/// unless the cluster had it already.
 fn define(stage: &Stage, kind: &str) -> Result<Option<String>> {
     let (cluster, group) = (stage.operator.cluster, "monitoring.coreos.com");
     let plural = format!("{}s", kind.to_lowercase());

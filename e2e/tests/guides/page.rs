@@ -1,4 +1,5 @@
-//! The code blocks of a Markdown page, and the check that no guide has a shell block without a test.
+//! The code blocks of a Markdown page, and the check that no guide has a shell block without a
+//! test.
 
 use std::fs;
 use std::path::Path;
@@ -73,7 +74,8 @@ impl Page {
         }
     }
 
-    /// The lines of the shell blocks that a module does not name. Reading its source needs no cluster and no long run.
+    /// The lines of the shell blocks that a module does not name. Reading its source needs no
+    /// cluster and no long run.
     fn untested(&self, module: &str) -> Result<Vec<usize>> {
         let mut tested = Vec::new();
         for call in [".run(", ".start("] {

@@ -1,4 +1,5 @@
-//! The README's first command, with finished programs in place of the build, and its commands for Kubernetes.
+//! The README's first command, with finished programs in place of the build, and its commands for
+//! Kubernetes.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -47,7 +48,8 @@ fn the_commands_for_kubernetes_are_those_that_the_guides_run() -> Result<()> {
     Ok(())
 }
 
-/// Waits until `local` is at rest, and so many members say themselves that they serve. Returns the status.
+/// Waits until `local` is at rest, and so many members say themselves that they serve. Returns the
+/// status.
 pub(crate) fn serving(terminal: &Terminal, voters: usize, observers: usize) -> Result<Value> {
     let mode = |member: &Value| {
         let address: SocketAddr = member["clientAddress"].as_str()?.parse().ok()?;

@@ -1,6 +1,8 @@
-//! The samples of output in the guides: a block of the language `output` shows what the block before it prints.
+//! The samples of output in the guides: a block of the language `output` shows what the block
+//! before it prints.
 //!
-//! Each of its lines must be printed, apart from the figures in it. `UPDATE_EXPECT=1` puts the real output on the page.
+//! Each of its lines must be printed, apart from the figures in it. `UPDATE_EXPECT=1` puts the real
+//! output on the page.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +11,8 @@ use anyhow::{Result, ensure};
 
 use crate::page::{Page, REPOSITORY};
 
-/// Compares the sample behind the block with these `words`, if there is one, with what that block has printed.
+/// Compares the sample behind the block with these `words`, if there is one, with what that block
+/// has printed.
 pub(crate) fn check(path: &str, words: &str, output: &str) -> Result<()> {
     // An update moves the lines, so the page is read anew.
     let page = Page::read(path)?;
@@ -33,7 +36,8 @@ pub(crate) fn check(path: &str, words: &str, output: &str) -> Result<()> {
     Ok(fs::write(file, lines.join("\n") + "\n")?)
 }
 
-/// The lines of a sample that an output lacks. It may have more, and in another order: who leads differs from run to run.
+/// The lines of a sample that an output lacks. It may have more, and in another order: who leads
+/// differs from run to run.
 fn missing<'a>(sample: &'a str, output: &str) -> Vec<&'a str> {
     let printed = Vec::from_iter(output.lines().map(shape));
     let lines = sample.lines().filter(|it| !["", "…"].contains(&it.trim()));

@@ -1,4 +1,5 @@
-//! Follows `docs/guide/sites.md` with two operators that share no namespace, and changes home under the site's clients.
+//! Follows `docs/guide/sites.md` with two operators that share no namespace, and changes home under
+//! the site's clients.
 
 use std::time::Instant;
 

@@ -63,8 +63,8 @@ fn on_the_cluster_a_snapshot_outlives_all_volumes() -> Result<()> {
     stage.passed(terminal)
 }
 
-/// An ensemble with a backup, and a client whose session is in the backup while its lock is not. There is no session secret, so
-/// the session's password would fit any ensemble.
+/// An ensemble with a backup, and a client whose session is in the backup while its lock is not.
+/// There is no session secret, so the session's password would fit any ensemble.
 fn with_backup_and_lock(timeout: Duration) -> Result<(Terminal, Client)> {
     let mut terminal = without_kubernetes::with_files()?;
     terminal.open(PAGE)?;

@@ -1,6 +1,7 @@
 //! A shell in a temporary folder, into which a test pastes the blocks of a page.
 //!
-//! It belongs to a user without root, who has an empty home (`.ci/as-user`). What needs root is done by the test itself.
+//! It belongs to a user without root, who has an empty home (`.ci/as-user`). What needs root is
+//! done by the test itself.
 
 use std::fs;
 use std::io::Write;
@@ -22,8 +23,8 @@ use tempfile::TempDir;
 
 use crate::page::{Page, REPOSITORY};
 
-/// One bash, so variables and the current folder last from block to block. The first command that fails ends it, together with
-/// everything that it has started.
+/// One bash, so variables and the current folder last from block to block. The first command that
+/// fails ends it, together with everything that it has started.
 pub(crate) struct Terminal {
     /// The time limit of one block.
     pub(crate) max_wait: Duration,
@@ -45,7 +46,8 @@ pub(crate) struct Terminal {
 #[derive(Clone, Copy)]
 pub(crate) enum Network {
     Machine,
-    /// That of the project's cluster, where the nodes reach the terminal's servers. It has no way out.
+    /// That of the project's cluster, where the nodes reach the terminal's servers. It has no way
+    /// out.
     Cluster,
 }
 
@@ -119,7 +121,8 @@ impl Terminal {
         self.disguises.push((own.to_owned(), shown.to_owned()));
     }
 
-    /// Runs the block that contains `words`, compares its output with the page's sample, and returns it.
+    /// Runs the block that contains `words`, compares its output with the page's sample, and
+    /// returns it.
     pub(crate) fn run(&mut self, words: &str) -> Result<String> {
         let block = self.advance(words)?;
         let output = self.shell(&block);

@@ -1,4 +1,5 @@
-//! Checks which manifests and changes the API server itself refuses, with a helpful message, and which ones it accepts.
+//! Checks which manifests and changes the API server itself refuses, with a helpful message, and
+//! which ones it accepts.
 
 use std::time::Duration;
 
@@ -17,7 +18,8 @@ const PUBLISHED: Duration = Duration::from_secs(60);
 /// Storage of a class that does not exist.
 const WRONG_CLASS: &str = "  storage: {size: 2Gi, storageClass: no-such-class, log: {size: 2Gi}}\n";
 
-/// New manifests that must be refused: the relevant part of `spec`, and a part of the error message.
+/// New manifests that must be refused: the relevant part of `spec`, and a part of the error
+/// message.
 const REFUSED: [(&str, &str); 19] = [
     (
         "config: {audit.enabled: 'true'}",
@@ -138,7 +140,8 @@ fn the_api_server_refuses_what_cannot_be_meant() -> Result<()> {
     stage.passed()
 }
 
-/// Starts an ensemble by correcting its storage class. Then pauses it, since the rest is only about the API server.
+/// Starts an ensemble by correcting its storage class. Then pauses it, since the rest is only about
+/// the API server.
 fn paused_with_volumes<'a>(namespace: &'a Namespace<'a>) -> Result<Ensemble<'a>> {
     let wanted = Wanted {
         more: WRONG_CLASS.into(),
@@ -208,7 +211,8 @@ fn accepted(ensemble: &Ensemble<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Checks that a user who may edit ensembles but not create pods cannot use the operator to create arbitrary pods.
+/// Checks that a user who may edit ensembles but not create pods cannot use the operator to create
+/// arbitrary pods.
 fn check_overrides(namespace: &Namespace<'_>) -> Result<()> {
     let verbs = ["--verb=get,create,patch", "--resource=zookeeperensembles"];
     namespace.kubectl(&[&["create", "role", "ensembles"], &verbs[..]].concat())?;
@@ -232,7 +236,8 @@ fn check_overrides(namespace: &Namespace<'_>) -> Result<()> {
     refused(overrides, patch(overrides), words)
 }
 
-/// Checks that an invalid ensemble from before the policy can be deleted, even if a finalizer must be removed first.
+/// Checks that an invalid ensemble from before the policy can be deleted, even if a finalizer must
+/// be removed first.
 fn check_leftover(namespace: &Namespace<'_>) -> Result<()> {
     let cluster = namespace.cluster;
     let act = |action: &str| {

@@ -1,4 +1,5 @@
-//! Tests the metric that the alerts use: the operator must tell planned leader changes from unplanned ones.
+//! Tests the metric that the alerts use: the operator must tell planned leader changes from
+//! unplanned ones.
 
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ use serde_json::json;
 use crate::Stage;
 use crate::served::{HAND_OVER, LOST_LEADER, Served};
 
-/// The values of `zookeeper_operator_leader_changes_total` for the ensemble: planned and unplanned changes.
+/// The values of `zookeeper_operator_leader_changes_total` for the ensemble: planned and unplanned
+/// changes.
 fn counted(stage: &Stage) -> Result<(f64, f64)> {
     let namespace = stage.namespace().name.as_str();
     let value = |planned: &str| -> Result<f64> {
@@ -69,7 +71,8 @@ fn a_killed_leader_is_counted_once_and_a_rolling_restart_never() -> Result<()> {
     stage.passed()
 }
 
-/// Checks that another replica continues with the same numbers, because they belong to the ensemble, not to the process.
+/// Checks that another replica continues with the same numbers, because they belong to the
+/// ensemble, not to the process.
 fn survives_fail_over(stage: &Stage, expected: (f64, f64)) -> Result<()> {
     let acting = stage.operator.wait_acting()?;
     stage.operator.kubectl(&["delete", "pod", &acting])?;

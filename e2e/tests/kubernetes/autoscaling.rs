@@ -1,4 +1,5 @@
-//! Tests `examples/autoscaling.yaml` with the real metrics-server, which runs beside the project's cluster.
+//! Tests `examples/autoscaling.yaml` with the real metrics-server, which runs beside the project's
+//! cluster.
 
 use std::process::Command;
 use std::time::Duration;
@@ -78,7 +79,8 @@ fn observers_come_with_the_reads_relieve_the_voters_and_go_again() -> Result<()>
     ensemble.wait("the observers to go", SCALED, |seen| {
         (seen.is_at_rest() && seen.members().len() == 4).then_some(())
     })?;
-    // The readers end when a session expires. They learn of that as soon as they are back, which they are during this picture.
+    // The readers end when a session expires. They learn of that as soon as they are back, which
+    // they are during this picture.
     let seen = top(&ensemble, "10s")?;
     let readers = namespace
         .get("pod", "readers")?
@@ -136,7 +138,8 @@ pub(crate) fn zke(ensemble: &Ensemble<'_>, words: &[&str]) -> Result<String> {
     run(namespace.cluster.command(&program, &place).args(words), "")
 }
 
-/// Runs until it is dropped. An API that is left without its server would keep every namespace from being deleted.
+/// Runs until it is dropped. An API that is left without its server would keep every namespace from
+/// being deleted.
 struct MetricsServer<'a>(&'a Cluster);
 
 impl<'a> MetricsServer<'a> {

@@ -1,5 +1,5 @@
-//! A namespace is deleted with its volumes, and the same manifest brings the data back from a real S3 server. And a backup
-//! keeps its history through ordinary life.
+//! A namespace is deleted with its volumes, and the same manifest brings the data back from a real
+//! S3 server. And a backup keeps its history through ordinary life.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -292,7 +292,8 @@ fn service(ensemble: &Ensemble<'_>) -> Result<SocketAddr> {
     Ok(SocketAddr::new(ip.trim().parse()?, CLIENT_PORT))
 }
 
-/// Creates nodes until it is stopped. Returns those that were acknowledged, each with the time of that.
+/// Creates nodes until it is stopped. Returns those that were acknowledged, each with the time of
+/// that.
 fn write(address: SocketAddr, stopped: &Receiver<()>) -> Vec<(String, Instant)> {
     let (mut written, mut client, mut count) = (Vec::new(), None, 0);
     while stopped.recv_timeout(Duration::from_millis(3)) == Err(RecvTimeoutError::Timeout) {

@@ -1,4 +1,5 @@
-//! Tests `spec.tls.issuerRef` with cert-manager's own controllers. They run beside the project's cluster, without the webhook.
+//! Tests `spec.tls.issuerRef` with cert-manager's own controllers. They run beside the project's
+//! cluster, without the webhook.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -18,7 +19,8 @@ use serde_json::{Value, json};
 use crate::tls::{change, tls};
 use crate::{AT_REST, Stage};
 
-/// The namespace in which cert-manager looks for the Secrets of ClusterIssuers; see `e2e/cluster/control`.
+/// The namespace in which cert-manager looks for the Secrets of ClusterIssuers; see
+/// `e2e/cluster/control`.
 const SHARED: &str = "kube-system";
 const CA_SECRET: &str = "corporate-ca";
 const ISSUED: Duration = Duration::from_secs(60);
@@ -103,8 +105,8 @@ fn start_and_grow(stage: &Stage) -> Result<Ensemble<'_>> {
     Ok(ensemble)
 }
 
-/// Changes `spec.tls` while cert-manager is down, so that the operator finds the old Secrets first. Here cert-manager would
-/// otherwise answer before the operator looks.
+/// Changes `spec.tls` while cert-manager is down, so that the operator finds the old Secrets first.
+/// Here cert-manager would otherwise answer before the operator looks.
 fn answer_late(
     ensemble: &Ensemble<'_>,
     load: &Load<'_>,
@@ -123,7 +125,8 @@ fn answer_late(
     change(ensemble, load, name, patch)
 }
 
-/// Creates an issuer of this kind with the name `corporate` and a new CA. Returns the CA's certificate as a Secret holds it.
+/// Creates an issuer of this kind with the name `corporate` and a new CA. Returns the CA's
+/// certificate as a Secret holds it.
 fn make_issuer(cluster: &Cluster, kind: &str, namespace: &str) -> Result<Value> {
     let manifest = format!(
         "apiVersion: cert-manager.io/v1

@@ -251,7 +251,8 @@ fn start_patroni(ensemble: &Ensemble<'_>) -> Result<Running> {
     Ok(patroni)
 }
 
-/// Drains the node of a voter, if possible the leader's. The node gets its members back, because their volumes are there.
+/// Drains the node of a voter, if possible the leader's. The node gets its members back, because
+/// their volumes are there.
 fn drain_other_than(stage: &Stage, ensemble: &Ensemble<'_>, home: &str) -> Result<()> {
     let leader = ensemble.see()?.leader().context("there is no leader")?;
     for id in [leader, 2, 3] {
@@ -271,7 +272,8 @@ fn delete_leader(ensemble: &Ensemble<'_>) -> Result<()> {
     ensemble.namespace.wait_pod_ready(&pod)
 }
 
-/// A bed that goes through phases. It reports each, and collects the problems, so that one run tells all.
+/// A bed that goes through phases. It reports each, and collects the problems, so that one run
+/// tells all.
 pub(crate) struct Trial<'a> {
     ensemble: &'a Ensemble<'a>,
     bed: Bed<'a>,
@@ -321,7 +323,8 @@ impl<'a> Trial<'a> {
         Ok((table, self.problems))
     }
 
-    /// Ends the clients after a rolling restart, which must have moved each of them. Returns the problems.
+    /// Ends the clients after a rolling restart, which must have moved each of them. Returns the
+    /// problems.
     pub(crate) fn end_all_moved(self) -> Result<Vec<String>> {
         let (table, mut problems) = self.end()?;
         let unmoved = table
@@ -379,5 +382,6 @@ pub(crate) const CLIENTS: usize = 15;
 /// The same where a sample is enough.
 pub(crate) const FEW: usize = 3;
 const CONNECT: &str = "connect";
-/// The pods' own host names. They go silent when a pod is made again, so their figures are only reported.
+/// The pods' own host names. They go silent when a pod is made again, so their figures are only
+/// reported.
 const OLD_NAMES: &str = "headless";

@@ -1,4 +1,5 @@
-//! Crashes the operator before and after every kind of step. The next operator must continue from the state that it finds.
+//! Crashes the operator before and after every kind of step. The next operator must continue from
+//! the state that it finds.
 
 use std::time::{Duration, Instant};
 
@@ -25,7 +26,8 @@ struct Crashes {
 }
 
 impl Crashes {
-    /// Crashes one operator before each step and one after it. Then runs one without a crash until the ensemble is at rest.
+    /// Crashes one operator before each step and one after it. Then runs one without a crash until
+    /// the ensemble is at rest.
     fn through(&mut self, ensemble: &Ensemble<'_>, steps: &[&str]) -> Result<()> {
         for step in steps {
             for point in ["CRASH_BEFORE", "CRASH_AFTER"] {
@@ -43,7 +45,8 @@ impl Crashes {
         self.operator.remove_alone(NAME)
     }
 
-    /// With another name for its lease, the operator would wait 90 s for an answer from the crashed one.
+    /// With another name for its lease, the operator would wait 90 s for an answer from the crashed
+    /// one.
     fn start(&mut self, variables: &[(&str, &str)]) -> Result<()> {
         self.count += 1;
         self.operator.start_alone(NAME, variables)

@@ -1,7 +1,8 @@
 //! How many real clients a test has, and whether it judges their waits.
 //!
-//! Clients, DNS and members share this machine's cores. Once those are used up, a wait measures the machine and not the ensemble.
-//! Nothing may be lost even then. So safety is tested with many clients, and speed with as many as fit.
+//! Clients, DNS and members share this machine's cores. Once those are used up, a wait measures the
+//! machine and not the ensemble. Nothing may be lost even then. So safety is tested with many
+//! clients, and speed with as many as fit.
 
 use std::num::NonZero;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Evicts pods and drains nodes. The ensemble must never lose its quorum, and the leader must hand over before it stops.
+//! Evicts pods and drains nodes. The ensemble must never lose its quorum, and the leader must hand
+//! over before it stops.
 
 use std::time::{Duration, Instant};
 
@@ -61,7 +62,8 @@ fn evictions_are_refused_when_they_would_cost_the_quorum() -> Result<()> {
     stage.passed()
 }
 
-/// Waits until the disruption budget allows an eviction. It counts ready pods, and a pod becomes ready after it serves.
+/// Waits until the disruption budget allows an eviction. It counts ready pods, and a pod becomes
+/// ready after it serves.
 fn wait_budget(ensemble: &Ensemble<'_>) -> Result<()> {
     let what = "the voters' budget to allow an eviction";
     ensemble
@@ -142,7 +144,8 @@ fn every_node_is_drained_in_turn() -> Result<()> {
     stage.passed()
 }
 
-/// Drains a node of the ensemble's members and the operators. The load stays, because it is not part of the test.
+/// Drains a node of the ensemble's members and the operators. The load stays, because it is not
+/// part of the test.
 pub(crate) fn drain(stage: &Stage, node: &str, timeout: &str) -> Result<()> {
     let timeout = format!("--timeout={timeout}");
     let selector = "--pod-selector=app.kubernetes.io/name in (zookeeper, zookeeper-operator)";
@@ -157,8 +160,8 @@ pub(crate) fn drain(stage: &Stage, node: &str, timeout: &str) -> Result<()> {
     stage.operator.cluster.kubectl(&arguments).map(drop)
 }
 
-/// Checks the ensemble while a node is drained. The node's member cannot run elsewhere, because its volume is there. The
-/// status must say so, and it must be impossible to drain a second node.
+/// Checks the ensemble while a node is drained. The node's member cannot run elsewhere, because its
+/// volume is there. The status must say so, and it must be impossible to drain a second node.
 fn while_away(stage: &Stage, ensemble: &Ensemble<'_>, id: u32, next: &str) -> Result<()> {
     if stage
         .operator

@@ -1,4 +1,5 @@
-//! Installs the operator with its chart, creates an ensemble, and connects clients inside and outside the cluster.
+//! Installs the operator with its chart, creates an ensemble, and connects clients inside and
+//! outside the cluster.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,7 +16,8 @@ use serde_json::Value;
 
 use crate::Stage;
 
-/// Settings that the kazoo programs need: short sessions, the command `dump`, and quick deletion of empty container nodes.
+/// Settings that the kazoo programs need: short sessions, the command `dump`, and quick deletion of
+/// empty container nodes.
 const FOR_KAZOO: &str = "  config:\n    extendedTypesEnabled: true\n    minSessionTimeout: 1000\n    znode.container.checkIntervalMs: 1000\n    \
                          4lw.commands.whitelist: \"*\"\n";
 const KAZOO: Duration = Duration::from_secs(180);

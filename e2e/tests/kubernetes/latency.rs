@@ -1,4 +1,5 @@
-//! Tests how long real clients wait in planned changes, with [as many as the cores carry](crate::crowd). Needs a quiet machine.
+//! Tests how long real clients wait in planned changes, with [as many as the cores
+//! carry](crate::crowd). Needs a quiet machine.
 
 use std::time::Duration;
 

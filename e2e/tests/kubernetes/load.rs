@@ -1,5 +1,5 @@
-//! Tests the tools of the other tests on three servers without an operator: the images, the load in a pod, kazoo inside and
-//! outside the cluster, and the faults.
+//! Tests the tools of the other tests on three servers without an operator: the images, the load in
+//! a pod, kazoo inside and outside the cluster, and the faults.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -41,8 +41,8 @@ fn config(namespace: &Namespace<'_>) -> String {
     format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: by-hand}}\ndata:\n{text}")
 }
 
-/// The manifest of a server and its volume. An init container writes the server's id. The operator's pods get it in another
-/// way.
+/// The manifest of a server and its volume. An init container writes the server's id. The
+/// operator's pods get it in another way.
 fn member(cluster: &Cluster, id: u32) -> Result<String> {
     let (node, shell) = (cluster.image(Image::Node)?, cluster.image(Image::Busybox)?);
     let manifest = pod(
@@ -77,7 +77,8 @@ fn member(cluster: &Cluster, id: u32) -> Result<String> {
     ))
 }
 
-/// The mode that a member reports in `srvr`: `leader` or `follower`. `None` if the member does not serve.
+/// The mode that a member reports in `srvr`: `leader` or `follower`. `None` if the member does not
+/// serve.
 fn mode(namespace: &Namespace<'_>, id: u32) -> Option<String> {
     let ask = format!("echo srvr | nc -w 1 {} {CLIENT_PORT}", name(namespace, id));
     let answer = namespace.exec("shell", &["sh", "-c", &ask]).ok()?;
@@ -85,7 +86,8 @@ fn mode(namespace: &Namespace<'_>, id: u32) -> Option<String> {
     mode.map(str::to_owned)
 }
 
-/// Waits until all members serve, so that the quorum survives the next fault. Returns the leader's id.
+/// Waits until all members serve, so that the quorum survives the next fault. Returns the leader's
+/// id.
 fn leader_of_all(namespace: &Namespace<'_>) -> Result<u32> {
     namespace
         .cluster
@@ -98,7 +100,8 @@ fn leader_of_all(namespace: &Namespace<'_>) -> Result<u32> {
         })
 }
 
-/// Runs `act`, waits until writes continue, and prints the longest time without an acknowledged write.
+/// Runs `act`, waits until writes continue, and prints the longest time without an acknowledged
+/// write.
 fn measure(load: &Load<'_>, what: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
     let from = load.now_ms()?;
     act()?;

@@ -1,13 +1,14 @@
-//! Tests on a real Kubernetes cluster: the one in `KUBECONFIG`, or the project's own if `ZK_E2E_KUBERNETES` is set. Without
-//! either, the tests are reported as ignored.
+//! Tests on a real Kubernetes cluster: the one in `KUBECONFIG`, or the project's own if
+//! `ZK_E2E_KUBERNETES` is set. Without either, the tests are reported as ignored.
 //!
 //!     ZK_E2E_KUBERNETES=1   cargo test -p e2e --test kubernetes     short tests
 //!     ZK_E2E_KUBERNETES=all cargo test -p e2e --test kubernetes     all tests; `ZK_TEST_DEPTH=long` also turns `1` into `all`
 //!
-//! The operator is installed once, by its chart, and has only the permissions that the chart grants. At the end, each test
-//! searches the operator's log for refused requests. Each test has its own namespace, which enforces the restricted Pod
-//! Security Standard. `ZK_E2E_KEEP=1` keeps the namespace of a failed test. `ZK_E2E_OPERATOR=there` uses the operator that is
-//! already installed.
+//! The operator is installed once, by its chart, and has only the permissions that the chart
+//! grants. At the end, each test searches the operator's log for refused requests. Each test has
+//! its own namespace, which enforces the restricted Pod Security Standard. `ZK_E2E_KEEP=1` keeps
+//! the namespace of a failed test. `ZK_E2E_OPERATOR=there` uses the operator that is already
+//! installed.
 
 #[macro_use]
 extern crate e2e_attribute;
@@ -122,7 +123,8 @@ impl Stage {
         Ok(ensemble)
     }
 
-    /// Ends a successful test: checks that the operator lacked no permission, and deletes everything.
+    /// Ends a successful test: checks that the operator lacked no permission, and deletes
+    /// everything.
     fn passed(mut self) -> Result<()> {
         self.operator.check_rights()?;
         let namespace = self.namespace();

@@ -18,10 +18,12 @@ const ENSEMBLES: usize = 50;
 const MAX_WAIT: Duration = Duration::from_secs(900);
 /// Duration of the measurement at rest.
 const REST: Duration = Duration::from_secs(120);
-/// Maximum number of API calls per minute at rest. More would mean that the operator polls something.
+/// Maximum number of API calls per minute at rest. More would mean that the operator polls
+/// something.
 const CALLS_A_MINUTE_MAX: f64 = 120.0;
 
-/// Settings for the smallest possible pods. They are probed less often, because fifty of them may share one machine.
+/// Settings for the smallest possible pods. They are probed less often, because fifty of them may
+/// share one machine.
 const MORE: &str = "  resources: {requests: {cpu: 1m, memory: 8Mi}}\n  pod:\n    overrides:\n      spec:\n        containers:\n        \
                     - {name: zookeeper, readinessProbe: {periodSeconds: 30}, livenessProbe: {periodSeconds: 60}, startupProbe: {periodSeconds: 5}}\n";
 

@@ -1,4 +1,5 @@
-//! Tests an ensemble's own PodMonitor, on a cluster that learns of this kind only after the operator has started.
+//! Tests an ensemble's own PodMonitor, on a cluster that learns of this kind only after the
+//! operator has started.
 
 use anyhow::{Result, ensure};
 use e2e::kube::ensemble::Wanted;

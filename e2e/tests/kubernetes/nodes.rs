@@ -1,4 +1,5 @@
-//! Cuts a node's power or its network. The members on other nodes must keep serving, and the lost one must rejoin.
+//! Cuts a node's power or its network. The members on other nodes must keep serving, and the lost
+//! one must rejoin.
 
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ use serde_json::Value;
 use crate::Stage;
 use crate::served::{LOST_LEADER, Served};
 
-/// Time limit until the status reports a lost node. Kubernetes notices it after 20 s here, and evicts its pods 30 s later.
+/// Time limit until the status reports a lost node. Kubernetes notices it after 20 s here, and
+/// evicts its pods 30 s later.
 const NOTICED: Duration = Duration::from_secs(120);
 
 #[test]
@@ -29,7 +31,8 @@ fn a_power_cut_and_an_unplugged_cable_of_the_leaders_node() -> Result<()> {
         spread.len() == 3,
         "the members are on {spread:?}, but the test needs three nodes"
     );
-    // The load needs a node that is not disturbed, so the member on that node must not lead when a fault begins.
+    // The load needs a node that is not disturbed, so the member on that node must not lead when a
+    // fault begins.
     let load_on = spread.last().context("the members are on no node")?;
     let mut served = Served::start_on(&stage, &ensemble, load_on)?.with_bed(Some(load_on))?;
     for unplug in [false, true] {
@@ -84,7 +87,8 @@ pub(crate) fn node_of(ensemble: &Ensemble<'_>, id: u32) -> Result<String> {
         .to_owned())
 }
 
-/// Makes sure that the leader is not on `node`. If it is, restarts it, so that another member leads.
+/// Makes sure that the leader is not on `node`. If it is, restarts it, so that another member
+/// leads.
 fn lead_elsewhere_than(stage: &Stage, ensemble: &Ensemble<'_>, node: &str) -> Result<()> {
     let leader = ensemble.see()?.leader().context("there is no leader")?;
     if node_of(ensemble, leader)? != node {

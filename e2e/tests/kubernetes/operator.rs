@@ -1,4 +1,5 @@
-//! The operator is killed, runs twice at the same time, or has a control plane that fails or is slow.
+//! The operator is killed, runs twice at the same time, or has a control plane that fails or is
+//! slow.
 
 use std::time::{Duration, Instant};
 

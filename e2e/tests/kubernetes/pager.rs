@@ -1,6 +1,8 @@
-//! Tests the whole way from pods to a pager. Prometheus and Alertmanager run on this machine, and scrape through `kubectl proxy`.
+//! Tests the whole way from pods to a pager. Prometheus and Alertmanager run on this machine, and
+//! scrape through `kubectl proxy`.
 //!
-//! Each story has an ensemble of its own, because an alert that still fires would hide the next one.
+//! Each story has an ensemble of its own, because an alert that still fires would hide the next
+//! one.
 
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,7 +58,8 @@ fn a_slow_rolling_restart_never_pages() -> Result<()> {
             "image": stage.operator.cluster.image(Image::Busybox)?,
             "command": ["sleep", pause.as_secs().to_string()],
         });
-        // Overrides may not give a container the security context that a restricted namespace asks for.
+        // Overrides may not give a container the security context that a restricted namespace asks
+        // for.
         let (namespace, level) = (
             stage.namespace(),
             "pod-security.kubernetes.io/enforce=baseline",
@@ -140,7 +143,8 @@ fn play(stage: &Stage, stack: &Stack, faults: Faults) -> Result<()> {
     stage.operator.restore()
 }
 
-/// Checks that no alert has ever fired. Silence only counts once the rules have the operator's verdict.
+/// Checks that no alert has ever fired. Silence only counts once the rules have the operator's
+/// verdict.
 fn was_silent(stack: &Stack, ensemble: &Ensemble<'_>, what: &str, cause: &str) -> Result<()> {
     let (name, seen) = (&ensemble.name, ensemble.wait_at_rest(AT_REST)?);
     let epoch = &seen.0["status"]["epoch"];
@@ -160,7 +164,8 @@ fn was_silent(stack: &Stack, ensemble: &Ensemble<'_>, what: &str, cause: &str) -
 /// Checks that a killed leader has made one page and counts as one failure, after it has returned.
 fn paged_once(stack: &Stack, ensemble: &Ensemble<'_>) -> Result<()> {
     let of = format!("ensemble='{}'", ensemble.name);
-    // By then the rules have run with all members back, and Alertmanager has passed on what they said.
+    // By then the rules have run with all members back, and Alertmanager has passed on what they
+    // said.
     stack.wait_data(&format!(
         "count(uptime{{{of}}} > 15000 and zookeeper_node_without_leader_seconds == 0) == 3"
     ))?;
@@ -215,7 +220,8 @@ fn change_as_planned(stage: &Stage, stack: &Stack, ensemble: &Ensemble<'_>) -> R
     judged("a drain of the leader's node", "drain")
 }
 
-/// Kills the leader of the first ensemble, and suspends two voters of the second until that has paged.
+/// Kills the leader of the first ensemble, and suspends two voters of the second until that has
+/// paged.
 fn fail(
     stack: &Stack,
     faults: Faults,
@@ -233,7 +239,8 @@ fn fail(
     say(format!("paged: {}", page.text));
     ensure!(page.severity == "critical");
     for pod in &stalled {
-        // Its liveness probe fails at about this time. While the kubelet restarts it, there is no process to signal.
+        // Its liveness probe fails at about this time. While the kubelet restarts it, there is no
+        // process to signal.
         till.wait("a process that goes on", AT_REST, |_| {
             faults.go_on(namespace, pod, CONTAINER).ok()
         })?;

@@ -1,4 +1,5 @@
-//! Tests `kubectl zke` through the real kubectl, with an ensemble that takes only clients with a certificate.
+//! Tests `kubectl zke` through the real kubectl, with an ensemble that takes only clients with a
+//! certificate.
 
 use std::os::unix::fs::symlink;
 

@@ -1,4 +1,5 @@
-//! The NetworkPolicies of the operator and of the chart let in whom they should, and nobody else. `e2e/cluster/enforcer` enforces them.
+//! The NetworkPolicies of the operator and of the chart let in whom they should, and nobody else.
+//! `e2e/cluster/enforcer` enforces them.
 
 use std::process::Command;
 use std::time::Duration;
@@ -26,7 +27,8 @@ const DENY_ALL: &str = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nm
 /// The labels of an allowed client, of a member and of the operator.
 const DISGUISE: &str = "{app: friend, zookeeper.ensemble.dev/ensemble: demo, app.kubernetes.io/managed-by: zookeeper-operator, \
                         app.kubernetes.io/name: zookeeper-operator}";
-/// Prints the names of the `NAME=HOST:PORT` that accept a connection. Only silence counts as kept out: a refusal is an error.
+/// Prints the names of the `NAME=HOST:PORT` that accept a connection. Only silence counts as kept
+/// out: a refusal is an error.
 const PROBE: &str = "
 import socket, sys
 from concurrent.futures import ThreadPoolExecutor
@@ -75,7 +77,8 @@ fn members_and_listed_clients_get_in_and_strangers_do_not() -> Result<()> {
     stage.passed()
 }
 
-/// Starts three voters and a shipper, and adds two voters and an observer while an allowed client writes.
+/// Starts three voters and a shipper, and adds two voters and an observer while an allowed client
+/// writes.
 fn start_and_grow(stage: &Stage) -> Result<Ensemble<'_>> {
     let wanted = |voters, observers| Wanted {
         more: SPEC.into(),
@@ -98,7 +101,8 @@ fn start_and_grow(stage: &Stage) -> Result<Ensemble<'_>> {
 /// A pod that probes, in its namespace.
 type Caller<'a> = (&'a Namespace<'a>, &'static str);
 
-/// Starts an allowed client, another pod beside it, and a pod with all the right labels in the wrong namespace.
+/// Starts an allowed client, another pod beside it, and a pod with all the right labels in the
+/// wrong namespace.
 fn start_callers<'a>(
     own: &'a Namespace<'a>,
     elsewhere: &'a Namespace<'a>,
@@ -184,7 +188,8 @@ impl Drop for Enforcer {
     }
 }
 
-/// Until it is dropped, the chart's `networkPolicy.from` has only the pod `friend` of one namespace.
+/// Until it is dropped, the chart's `networkPolicy.from` has only the pod `friend` of one
+/// namespace.
 struct Restriction(Operator);
 
 impl Restriction {

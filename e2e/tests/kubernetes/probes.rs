@@ -1,4 +1,5 @@
-//! Checks that a member whose clients have used up its connections still passes the kubelet's probes.
+//! Checks that a member whose clients have used up its connections still passes the kubelet's
+//! probes.
 
 use std::time::{Duration, Instant};
 
@@ -27,14 +28,15 @@ fn a_member_without_a_free_connection_stays_alive_and_ready() -> Result<()> {
     let namespace = stage.namespace();
     namespace.wait_pod_ready("demo-1")?;
     let before = pods::look(namespace, "demo")?;
-    // The kubelet would kill the member only after a minute, so the test runs the liveness probe itself.
+    // The kubelet would kill the member only after a minute, so the test runs the liveness probe
+    // itself.
     let pod = namespace.get("pod", "demo-1")?.context("there is no pod")?;
     let probe = pod["spec"]["containers"][0]["livenessProbe"]["exec"]["command"].as_array();
     let probe = probe.context("the liveness probe has no command")?;
     let probe: Vec<&str> = probe.iter().filter_map(|word| word.as_str()).collect();
 
-    // Forwarded connections come from the same address as the probes. Each has a forward of its own, because kubectl
-    // ends when the member resets a connection.
+    // Forwarded connections come from the same address as the probes. Each has a forward of its
+    // own, because kubectl ends when the member resets a connection.
     let mut clients = Vec::new();
     for _ in 0..CONNECTIONS + 2 {
         let forward = Forward::start(namespace, "pod/demo-1", CLIENT_PORT)?;

@@ -1,4 +1,5 @@
-//! An ensemble under a quota without a spare pod and a policy on labels: ten wrong edits, and a deletion that orphans its pods.
+//! An ensemble under a quota without a spare pod and a policy on labels: ten wrong edits, and a
+//! deletion that orphans its pods.
 
 use anyhow::{Context, Result, ensure};
 use e2e::kube::cluster::Image;

@@ -19,7 +19,8 @@ fn an_ensemble_that_is_deleted_and_applied_again_has_its_data_and_its_votes() ->
     let ensemble = stage.ensemble(1, 0)?;
     let service = ensemble.headless_service();
     let load = Load::start(stage.namespace(), "load", &Plan::steady(&service))?;
-    // Members that joined later were not there when the ensemble was created. They must be recognized as voters all the same.
+    // Members that joined later were not there when the ensemble was created. They must be
+    // recognized as voters all the same.
     for voters in [3, 5] {
         ensemble.patch(&json!({"voters": {"replicas": voters}}))?;
         ensemble.wait_at_rest(AT_REST)?;

@@ -1,5 +1,5 @@
-//! Tests that the operator spreads 300 real clients after scaling and after a restart, and otherwise leaves them alone.
-//! At the end, `zke top` must find one that floods.
+//! Tests that the operator spreads 300 real clients after scaling and after a restart, and
+//! otherwise leaves them alone. At the end, `zke top` must find one that floods.
 //! `ZK_E2E_CALM_SECONDS` is the time in which nobody may be moved (default 600).
 
 use std::collections::BTreeMap;

@@ -70,7 +70,8 @@ fn a_recovery_goes_on_when_the_operator_is_killed_at_each_step() -> Result<()> {
         "CreateMember",
         "PromoteToVoter",
     ] {
-        // With the usual name of the lease, it need not ask whether the previous operator still runs.
+        // With the usual name of the lease, it need not ask whether the previous operator still
+        // runs.
         operator.start_alone(NAME, &[("CRASH_AFTER", step)])?;
         let code = operator.wait_end(NAME, BACK_WITHIN).context(step)?;
         ensure!(code == CRASHED, "{step}: exit code {code}");
@@ -117,14 +118,16 @@ fn with_data<'a>(stage: &'a Stage, observers: u32, more: &str) -> Result<Ensembl
     Ok(ensemble)
 }
 
-/// Deletes volumes, and waits until the status says so. Returns the number of unplanned leader changes by then.
+/// Deletes volumes, and waits until the status says so. Returns the number of unplanned leader
+/// changes by then.
 fn lose(ensemble: &Ensemble<'_>, ids: &[u32]) -> Result<u64> {
     let ids: Vec<String> = ids.iter().map(u32::to_string).collect();
     let selector = format!(
         "--selector=zookeeper.ensemble.dev/id in ({})",
         ids.join(",")
     );
-    // A claim lasts as long as its pod, and in between the operator would begin to replace its member.
+    // A claim lasts as long as its pod, and in between the operator would begin to replace its
+    // member.
     ensemble.patch(&json!({"updatePolicy": {"pause": true}}))?;
     let begin = Instant::now();
     ensemble

@@ -1,4 +1,5 @@
-//! Scales an ensemble up and down while clients write. No write may be lost, and writes may pause only briefly.
+//! Scales an ensemble up and down while clients write. No write may be lost, and writes may pause
+//! only briefly.
 
 use std::time::{Duration, Instant};
 

@@ -9,7 +9,8 @@ use serde::Deserialize;
 
 use crate::Stage;
 
-/// Resources and their verbs. The name of a resource includes its API group, as in `pods.metrics.k8s.io`.
+/// Resources and their verbs. The name of a resource includes its API group, as in
+/// `pods.metrics.k8s.io`.
 type Rights = BTreeMap<String, BTreeSet<String>>;
 
 #[derive(Debug, Deserialize)]
@@ -90,8 +91,8 @@ fn allowed(operator: Operator, account: &str, namespace: &str) -> Result<Rights>
     Ok(rights)
 }
 
-/// Parses the output of `kubectl auth can-i --list`. Lines such as `pods   []   []   [get list]` have a resource, URLs, names
-/// and verbs.
+/// Parses the output of `kubectl auth can-i --list`. Lines such as `pods   []   []   [get list]`
+/// have a resource, URLs, names and verbs.
 fn parse(table: &str) -> Result<Rights> {
     let mut rights = Rights::new();
     for line in table.lines() {

@@ -1,4 +1,5 @@
-//! Tests rolling restarts: observers come first, then followers, and the leader last. Clients must hardly notice.
+//! Tests rolling restarts: observers come first, then followers, and the leader last. Clients must
+//! hardly notice.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -91,7 +92,8 @@ fn end(load: Load<'_>, ensemble: &Ensemble<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Changes the spec under load. Checks the order of the restarts, the pause of writes and the leader changes.
+/// Changes the spec under load. Checks the order of the restarts, the pause of writes and the
+/// leader changes.
 fn roll(
     stage: &Stage,
     ensemble: &Ensemble<'_>,
@@ -157,7 +159,8 @@ fn check_order(before: &[Sight], order: &[u32], leader: u32) -> Result<()> {
     Ok(())
 }
 
-/// Checks that there was one planned leader change if the leader restarted, and no other leader change.
+/// Checks that there was one planned leader change if the leader restarted, and no other leader
+/// change.
 fn check_changes(before: &Seen, after: &Seen, leader_restarted: bool) -> Result<()> {
     let ((planned, unplanned), (planned_now, unplanned_now)) =
         (before.leader_changes(), after.leader_changes());

@@ -1,4 +1,5 @@
-//! The common part of most tests: clients write while something happens, and afterwards no write may be lost.
+//! The common part of most tests: clients write while something happens, and afterwards no write
+//! may be lost.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -10,7 +11,8 @@ use e2e::report::{millis, say};
 
 use crate::{AT_REST, Stage, clients};
 
-/// Longest time without a write after the leader disappears without notice: two failed rounds of pings and an election.
+/// Longest time without a write after the leader disappears without notice: two failed rounds of
+/// pings and an election.
 pub(crate) const LOST_LEADER: Duration = Duration::from_secs(30);
 /// Longest time without a write when any member, even the leader, is asked to stop.
 pub(crate) const HAND_OVER: Duration = Duration::from_secs(5);
@@ -49,7 +51,8 @@ impl<'a> Served<'a> {
         })
     }
 
-    /// Adds real clients on `connect`, whose figures are reported. The test must not disturb their `node`.
+    /// Adds real clients on `connect`, whose figures are reported. The test must not disturb their
+    /// `node`.
     pub(crate) fn with_bed(mut self, node: Option<&str>) -> Result<Self> {
         let mut plan = clients::on_connect(self.ensemble, clients::CLIENTS)?;
         plan.node = node.map(str::to_owned);
@@ -57,7 +60,8 @@ impl<'a> Served<'a> {
         Ok(self)
     }
 
-    /// Runs `act`, and waits until the ensemble is at rest and writes continue. Fails if writes paused for `bound` or longer.
+    /// Runs `act`, and waits until the ensemble is at rest and writes continue. Fails if writes
+    /// paused for `bound` or longer.
     pub(crate) fn through(
         &mut self,
         what: &str,
@@ -88,7 +92,8 @@ impl<'a> Served<'a> {
         Ok(())
     }
 
-    /// Ends the load. Checks that every member has all acknowledged writes, and that no session has expired.
+    /// Ends the load. Checks that every member has all acknowledged writes, and that no session has
+    /// expired.
     pub(crate) fn end(self) -> Result<()> {
         if let Some(bed) = self.bed {
             let reconnects = bed.all_along()?.total().reconnects;

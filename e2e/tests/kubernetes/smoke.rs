@@ -74,7 +74,8 @@ fn a_pod_keeps_its_volume_and_is_found_by_name_before_it_is_ready() -> Result<()
     namespace.passed()
 }
 
-/// Checks the project's own provisioner. The storage of other clusters may be unable to grow, or may keep its volumes.
+/// Checks the project's own provisioner. The storage of other clusters may be unable to grow, or
+/// may keep its volumes.
 fn volume_grows_and_goes(namespace: &Namespace<'_>) -> Result<()> {
     let (cluster, max_wait) = (namespace.cluster, Duration::from_secs(60));
     namespace.apply(&CLAIM.replace("16Mi", "32Mi"))?;

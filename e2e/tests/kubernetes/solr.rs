@@ -1,4 +1,5 @@
-//! A `ZookeeperCluster` as Solr's operator writes it, and a real SolrCloud that knows only the names that this operator computes.
+//! A `ZookeeperCluster` as Solr's operator writes it, and a real SolrCloud that knows only the
+//! names that this operator computes.
 
 use std::process::Command;
 
@@ -99,7 +100,8 @@ fn replace_leader(namespace: &Namespace<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Beside an old claim there is no ensemble, and beside an old StatefulSet one that waits to take its seats.
+/// Beside an old claim there is no ensemble, and beside an old StatefulSet one that waits to take
+/// its seats.
 fn check_old_data_is_respected(namespace: &Namespace<'_>) -> Result<()> {
     let claim = json!({
         "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": format!("data-{NAME}-0")},

@@ -1,5 +1,5 @@
-//! Applies a wrong spec, then a corrected one. The operator must stop at the first member, say why, and continue after the
-//! correction.
+//! Applies a wrong spec, then a corrected one. The operator must stop at the first member, say why,
+//! and continue after the correction.
 
 use std::time::{Duration, Instant};
 
@@ -163,7 +163,8 @@ fn a_pod_that_is_deleted_during_a_stopped_rollout_gets_the_image_that_worked() -
     stage.passed()
 }
 
-/// Checks that the API server lets the operator put a toleration in front of those that a running pod has.
+/// Checks that the API server lets the operator put a toleration in front of those that a running
+/// pod has.
 fn add_toleration(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
     let before = pods::look(stage.namespace(), "demo")?;
     let toleration = json!({"key": "dedicated", "operator": "Exists"});
@@ -184,7 +185,8 @@ fn add_toleration(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Checks that an unsupported setting restarts no member, because the operator knows all settings that the servers refuse.
+/// Checks that an unsupported setting restarts no member, because the operator knows all settings
+/// that the servers refuse.
 fn refuse_setting(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
     let before = pods::look(stage.namespace(), "demo")?;
     ensemble.patch(&json!({"config": {"oraclePath": "/oracle"}}))?;

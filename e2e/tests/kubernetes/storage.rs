@@ -1,4 +1,5 @@
-//! Moves ensembles to another storage class under real clients, which keep the address that they got before.
+//! Moves ensembles to another storage class under real clients, which keep the address that they
+//! got before.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -184,7 +185,8 @@ fn kill_operator(stage: &Stage) -> Result<()> {
         .map(drop)
 }
 
-/// Waits for the end. The membership must always have the `voters`, and `moved` claims must then have the other class.
+/// Waits for the end. The membership must always have the `voters`, and `moved` claims must then
+/// have the other class.
 fn settle(ensemble: &Ensemble<'_>, voters: usize, moved: usize) -> Result<()> {
     let (began, mut fewest) = (Instant::now(), voters);
     let seen = ensemble.wait("the end of the move", 2 * AT_REST, |seen| {

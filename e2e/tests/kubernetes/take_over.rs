@@ -1,4 +1,5 @@
-//! Moves from Apache's servers to ours, back, and in for good, while clients write that know only the old host names.
+//! Moves from Apache's servers to ours, back, and in for good, while clients write that know only
+//! the old host names.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -117,7 +118,8 @@ enum Mishap {
     OperatorStopped,
 }
 
-/// Lets the mishaps happen, and reads a new node through each old name. Then the operator puts all in order.
+/// Lets the mishaps happen, and reads a new node through each old name. Then the operator puts all
+/// in order.
 fn tempt_old_servers(
     stage: &Stage,
     ensemble: &Ensemble<'_>,

@@ -93,7 +93,8 @@ pub(crate) fn tls(seen: &Seen) -> &Value {
     &seen.0["status"]["tls"]
 }
 
-/// Patches `spec.tls` under load, checks the pause of writes, and returns `status.tls` once all is done.
+/// Patches `spec.tls` under load, checks the pause of writes, and returns `status.tls` once all is
+/// done.
 pub(crate) fn change(
     ensemble: &Ensemble<'_>,
     load: &Load<'_>,
@@ -117,7 +118,8 @@ pub(crate) fn change(
     Ok(status)
 }
 
-/// Waits until the certificates were renewed twice and the members have loaded them. By then the first ones have expired.
+/// Waits until the certificates were renewed twice and the members have loaded them. By then the
+/// first ones have expired.
 fn outlive(ensemble: &Ensemble<'_>, first: &Value) -> Result<()> {
     let mut last = first["certificatesExpireAt"].clone();
     for _ in 0..2 {

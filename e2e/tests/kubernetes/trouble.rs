@@ -1,4 +1,5 @@
-//! Members lose their pods, processes, volumes or connections. The ensemble must keep serving and recover.
+//! Members lose their pods, processes, volumes or connections. The ensemble must keep serving and
+//! recover.
 
 use std::time::Duration;
 
@@ -107,7 +108,8 @@ fn wait_restarts(ensemble: &Ensemble<'_>, pod: &str, count: i64) -> Result<()> {
     )
 }
 
-/// Deletes a member's claim and its data. Returns when the claim is gone, after the operator has given up the member.
+/// Deletes a member's claim and its data. Returns when the claim is gone, after the operator has
+/// given up the member.
 fn delete_volume(ensemble: &Ensemble<'_>, id: u32) -> Result<()> {
     let namespace = ensemble.namespace;
     let claim = format!("data-{}-{id}", ensemble.name);
@@ -153,7 +155,8 @@ fn members_that_are_cut_off() -> Result<()> {
                 .map(|peer| ensemble.pod(peer))
                 .collect();
             let peers: Vec<&str> = peers.iter().map(String::as_str).collect();
-            // A member that cannot receive can still send votes. The others elect it again, and wait for it in vain.
+            // A member that cannot receive can still send votes. The others elect it again, and
+            // wait for it in vain.
             let bound = match way {
                 Way::Deaf => LOST_LEADER * 2,
                 Way::Cut | Way::Mute => LOST_LEADER,
@@ -178,7 +181,8 @@ fn members_that_are_cut_off() -> Result<()> {
     stage.passed()
 }
 
-/// Waits until the status says that a member is down, and that the ensemble is available but not ready.
+/// Waits until the status says that a member is down, and that the ensemble is available but not
+/// ready.
 fn wait_away(ensemble: &Ensemble<'_>, id: u32) -> Result<()> {
     let what = format!("the status to report that member {id} is down and the others serve");
     ensemble.wait(&what, Duration::from_secs(60), |seen| {

@@ -1,4 +1,5 @@
-//! `helm upgrade` from each earlier release with its values, while clients write. A first attempt is rolled back halfway.
+//! `helm upgrade` from each earlier release with its values, while clients write. A first attempt
+//! is rolled back halfway.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -168,7 +169,8 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
     wait_for_members(&ensemble, &new, 5)
 }
 
-/// Reports what clients with the earlier release's `connect` notice of an upgrade. All must be at work afterwards.
+/// Reports what clients with the earlier release's `connect` notice of an upgrade. All must be at
+/// work afterwards.
 fn under_real_clients(
     ensemble: &Ensemble<'_>,
     connect: String,
@@ -187,7 +189,8 @@ fn under_real_clients(
     bed.finish()
 }
 
-/// Puts an earlier release in place of the usual operator, and starts three voters and an observer with it.
+/// Puts an earlier release in place of the usual operator, and starts three voters and an observer
+/// with it.
 fn install<'a>(stage: &'a Stage, release: &str, image: &str) -> Result<Ensemble<'a>> {
     let [value, spec] = match release {
         releases::FIRST => OF_FIRST,

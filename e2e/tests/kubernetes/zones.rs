@@ -1,4 +1,5 @@
-//! Spreads the voters over three zones by the operator's advice, and cuts off the zone that the leader prefers.
+//! Spreads the voters over three zones by the operator's advice, and cuts off the zone that the
+//! leader prefers.
 
 use anyhow::{Context, Result, ensure};
 use e2e::kube::ensemble::{Ensemble, Seen};
@@ -34,7 +35,8 @@ fn play(stage: &Stage, stack: &Stack, faults: Faults) -> Result<()> {
     let mut served = Served::start_on(stage, &ensemble, "n1")?;
     served.through("the advice", HAND_OVER, || follow_advice(&ensemble))?;
 
-    // The new voter has the highest id, so it wins this election. A move would make the next one wait for four minutes.
+    // The new voter has the highest id, so it wins this election. A move would make the next one
+    // wait for four minutes.
     let old = ensemble.see()?.leader().context("there is no leader")?;
     let deletion = ["delete", "pod", &ensemble.pod(old)];
     stage.namespace().kubectl(&deletion)?;

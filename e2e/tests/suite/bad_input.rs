@@ -50,7 +50,8 @@ fn rubbish_on_all_ports_leaves_the_ensemble_serving_and_its_memory_flat() -> Res
         });
         let senders: Vec<_> = senders.collect();
         let slow = scope.spawn(|| garbage::slow(&ports, 5, &stop));
-        // Apache's server keeps replies that nobody reads until its heap is full, and then fails. So it gets no such clients.
+        // Apache's server keeps replies that nobody reads until its heap is full, and then fails.
+        // So it gets no such clients.
         let victims = if kind == Kind::Apache {
             &[][..]
         } else {
@@ -84,7 +85,8 @@ fn rubbish_on_all_ports_leaves_the_ensemble_serving_and_its_memory_flat() -> Res
     ensemble.passed()
 }
 
-/// Writes and reads on every member during the attack. These well-behaved clients must not lose their connections.
+/// Writes and reads on every member during the attack. These well-behaved clients must not lose
+/// their connections.
 fn serve_well(ensemble: &Ensemble, time: Duration) -> Result<()> {
     let mut clients = Vec::new();
     for (number, address) in ensemble.addresses().into_iter().enumerate() {

@@ -1,4 +1,5 @@
-//! ClickHouse's own client uses each of its operations, and Apache's servers understand all that is logged for them.
+//! ClickHouse's own client uses each of its operations, and Apache's servers understand all that is
+//! logged for them.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -18,7 +19,8 @@ use e2e::{check, tools};
 use node_client::{CreateMode, ErrorCode, op};
 use node_core::proto::client::{OpCode, Request};
 
-/// The releases of `chdb-core`, with their parts of `work.py`. The older one sends every list as a filtered one.
+/// The releases of `chdb-core`, with their parts of `work.py`. The older one sends every list as a
+/// filtered one.
 const CLIENTS: [(&str, &[&str]); 2] = [
     ("26.11.1", &["maps", "transactions", "queues"]),
     ("26.1.0", &["maps"]),
@@ -67,7 +69,8 @@ fn the_real_client_uses_each_operation_and_apache_has_the_same_tree() -> Result<
     ensemble.start_all()?;
     for member in &members {
         let mut differences = check::differences(&before, &check::tree(*member)?);
-        // Each server writes this node by itself, and after a restart even Apache's differ from each other.
+        // Each server writes this node by itself, and after a restart even Apache's differ from
+        // each other.
         differences.retain(|line| !line.starts_with("/zookeeper/config:"));
         ensure!(differences.is_empty(), "{member}: {differences:#?}");
     }

@@ -1,4 +1,5 @@
-//! The client library against Apache's server and ours. The stories share one ensemble, which takes plain connections, TLS and SASL.
+//! The client library against Apache's server and ours. The stories share one ensemble, which takes
+//! plain connections, TLS and SASL.
 
 use std::time::Duration;
 
@@ -268,7 +269,8 @@ async fn the_server_reports_the_end(server: &Server) -> Result<()> {
     Ok(())
 }
 
-/// One client moves to another server. The other knows only the leader, and misses changes until that is back.
+/// One client moves to another server. The other knows only the leader, and misses changes until
+/// that is back.
 async fn all_outlives_the_leader(ensemble: &mut Ensemble) -> Result<()> {
     let leader = ensemble.wait_leader()?;
     let mut all: Vec<_> = ensemble.servers.iter().map(secure).collect();

@@ -1,4 +1,5 @@
-//! One member has a transaction with a flipped bit, and a checksum that fits it, as after a fault of the network or the memory.
+//! One member has a transaction with a flipped bit, and a checksum that fits it, as after a fault
+//! of the network or the memory.
 
 use std::fs;
 use std::process::Command;
@@ -77,7 +78,8 @@ fn a_right_tree_that_a_wrong_snapshot_replaces_is_kept_for_zke() -> Result<()> {
     Ok(())
 }
 
-/// Writes [`PATH`] and some ballast, and restarts all. Server 3 leads, and `odd` has another name for that node.
+/// Writes [`PATH`] and some ballast, and restarts all. Server 3 leads, and `odd` has another name
+/// for that node.
 fn start_with_flipped_bit(spec: &Spec, odd: u32, megabytes: usize) -> Result<Ensemble> {
     let mut ensemble = Ensemble::start(spec)?;
     let mut client = connect(ensemble.server(2))?;
@@ -140,7 +142,8 @@ fn find_in_log(server: &Server) -> Result<(Vec<u8>, usize)> {
 fn flip_bit(server: &Server) -> Result<()> {
     let (mut log, at) = find_in_log(server)?;
     log[at + 1] ^= 1;
-    // Before the path stand the record's checksum and length, the transaction's header, and the path's length.
+    // Before the path stand the record's checksum and length, the transaction's header, and the
+    // path's length.
     let (head, rest) = log[at - 48..].split_at_mut(12);
     let txn = &rest[..u32::from_be_bytes(head[8..].try_into()?) as usize];
     head[4..8].copy_from_slice(&simd_adler32::adler32(&txn).to_be_bytes());

@@ -1,4 +1,5 @@
-//! Tests `zke drill` with `zookeeper-operator local`: its verdicts, and that its copy is gone after each of them.
+//! Tests `zke drill` with `zookeeper-operator local`: its verdicts, and that its copy is gone after
+//! each of them.
 
 use std::fs::{self, Permissions};
 use std::io::Write;
@@ -134,7 +135,8 @@ fn zxid(text: &Value) -> Result<u64> {
     Ok(u64::from_str_radix(digits.context("no zxid")?, 16)?)
 }
 
-/// Progress alone is written only every 30 seconds, so this keeps changing a field that has no effect.
+/// Progress alone is written only every 30 seconds, so this keeps changing a field that has no
+/// effect.
 fn wait_until_the_status_has(path: &str, operator: &Operator, zke: &Zke) -> Result<()> {
     let wanted = wait_for(path, MAX_WAIT, || Ok(created_at(zke, path).ok()))?;
     let (manifest, mut epoch) = (operator.dir().with_file_name("ensemble.yaml"), 1000);

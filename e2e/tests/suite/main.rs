@@ -1,4 +1,5 @@
-//! Tests with real servers on this machine. `ZK_E2E_SERVERS=apache` runs the same tests against Apache ZooKeeper.
+//! Tests with real servers on this machine. `ZK_E2E_SERVERS=apache` runs the same tests against
+//! Apache ZooKeeper.
 
 #[macro_use]
 extern crate e2e_attribute;
@@ -43,13 +44,15 @@ fn main() -> std::process::ExitCode {
     e2e::harness::main()
 }
 
-/// Waits for the previous test that puts load on servers. These run one at a time, because each uses all cores and measures times.
+/// Waits for the previous test that puts load on servers. These run one at a time, because each
+/// uses all cores and measures times.
 fn alone(name: &str) -> MutexGuard<'static, ()> {
     static BUSY: Mutex<()> = Mutex::new(());
     line_up(&BUSY, name)
 }
 
-/// Waits for the previous test that mostly waits in real time. One of these runs beside the busy ones.
+/// Waits for the previous test that mostly waits in real time. One of these runs beside the busy
+/// ones.
 fn beside(name: &str) -> MutexGuard<'static, ()> {
     static WAITING: Mutex<()> = Mutex::new(());
     line_up(&WAITING, name)

@@ -13,7 +13,8 @@ use e2e::{needs, tools};
 use rustix::process::{Pid, Signal, kill_process};
 
 const OBSERVERS: u32 = 100;
-/// Each sends four requests a second, half of them writes. Two cores carry that with a hundred observers.
+/// Each sends four requests a second, half of them writes. Two cores carry that with a hundred
+/// observers.
 const CLIENTS: usize = 10;
 
 #[test]
@@ -100,7 +101,8 @@ impl Kazoo {
         Ok(Self { child, log })
     }
 
-    /// Waits until each client gets something done. Only then does it know that its session has lasted.
+    /// Waits until each client gets something done. Only then does it know that its session has
+    /// lasted.
     fn are_well(&self) -> Result<()> {
         let before = fs::read_to_string(&self.log)?.len();
         let text = wait_for("all clients to work", MAX_WAIT, || {

@@ -1,4 +1,5 @@
-//! Tests `zookeeper-operator local`: five members start within seconds, and edits of the manifest lose no writes.
+//! Tests `zookeeper-operator local`: five members start within seconds, and edits of the manifest
+//! lose no writes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -114,7 +115,8 @@ struct Edits<'a> {
 }
 
 impl Edits<'_> {
-    /// Makes an edit, waits until it is carried out, and prints how long that took and how long writes paused.
+    /// Makes an edit, waits until it is carried out, and prints how long that took and how long
+    /// writes paused.
     fn make(&mut self, manifest: &Manifest, name: &str) -> Result<Status> {
         self.writers.wait_progress(20, MAX_WAIT)?;
         let start = Instant::now();

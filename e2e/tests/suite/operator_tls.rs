@@ -1,4 +1,5 @@
-//! Tests `spec.tls` with `zookeeper-operator local`: from plain to TLS, new certificates, a new CA and back, while clients write.
+//! Tests `spec.tls` with `zookeeper-operator local`: from plain to TLS, new certificates, a new CA
+//! and back, while clients write.
 
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
@@ -76,7 +77,8 @@ fn manifest(observers: u32, tls: &str) -> Manifest {
     }
 }
 
-/// Changes `spec.tls`, waits until that is carried out, and prints how long it took and how long writes paused.
+/// Changes `spec.tls`, waits until that is carried out, and prints how long it took and how long
+/// writes paused.
 fn change(operator: &mut Operator, writers: &Writers, name: &str, tls: &str) -> Result<Status> {
     let (start, before) = (
         Instant::now(),
@@ -99,7 +101,8 @@ fn change(operator: &mut Operator, writers: &Writers, name: &str, tls: &str) -> 
     Ok(status)
 }
 
-/// Waits until the certificates were renewed twice and the members have loaded them. By then the first ones have expired.
+/// Waits until the certificates were renewed twice and the members have loaded them. By then the
+/// first ones have expired.
 fn outlive(operator: &mut Operator, first: &Status) -> Result<()> {
     let expiry = |status: &Status| status.tls["certificatesExpireAt"].clone();
     let mut last = expiry(first);

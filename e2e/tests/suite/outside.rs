@@ -1,4 +1,5 @@
-//! Tests `spec.services.externalNames` with Curator behind a forwarder, which stands for a load balancer.
+//! Tests `spec.services.externalNames` with Curator behind a forwarder, which stands for a load
+//! balancer.
 
 use std::fs;
 use std::process::{Child, Command};

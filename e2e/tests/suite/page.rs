@@ -1,4 +1,5 @@
-//! Tests the page of `zookeeper-operator local` in Chromium. `e2e/browser/page.py` drives the browser.
+//! Tests the page of `zookeeper-operator local` in Chromium. `e2e/browser/page.py` drives the
+//! browser.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,5 @@
-//! A session that sends reads and writes without waiting gets the same replies and watch events as from Apache, in the same order.
+//! A session that sends reads and writes without waiting gets the same replies and watch events as
+//! from Apache, in the same order.
 
 use std::io::{Read, Write};
 
@@ -82,7 +83,8 @@ fn script(seed: u64) -> Vec<Request> {
         .collect()
 }
 
-/// Sends all requests at once. Returns a line for each frame up to the last reply, with zxids counted from the first.
+/// Sends all requests at once. Returns a line for each frame up to the last reply, with zxids
+/// counted from the first.
 fn transcript(ensemble: &Ensemble, member: usize, requests: &[Request]) -> Result<Vec<String>> {
     let mut stream =
         Client::open_within(MAX_WAIT, ensemble.addresses()[member], MAX_WAIT, None)?.into_stream();

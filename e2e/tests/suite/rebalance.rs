@@ -1,4 +1,5 @@
-//! Tests `zke rebalance` and `spec.rebalance` with `zookeeper-operator local` and clients that reconnect.
+//! Tests `zke rebalance` and `spec.rebalance` with `zookeeper-operator local` and clients that
+//! reconnect.
 
 use std::fs;
 use std::time::{Duration, Instant};

@@ -1,4 +1,5 @@
-//! Real applications fail over beside a runaway that keeps the tree full, and that reconnects whenever it is refused.
+//! Real applications fail over beside a runaway that keeps the tree full, and that reconnects
+//! whenever it is refused.
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -63,7 +64,8 @@ fn vaults_standby_takes_over() -> Result<()> {
             ]))?;
         }
         let key = keys["unseal_keys_b64"][0].as_str().context("no key")?;
-        // The command also asks for the leader, which fails until the first server has made the node for its lock.
+        // The command also asks for the leader, which fails until the first server has made the
+        // node for its lock.
         wait_for("Vault to be unsealed", MAX_WAIT, || {
             Ok(answer(vault(address, "").args(["operator", "unseal", key])).ok())
         })?;

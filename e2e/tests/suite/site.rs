@@ -1,4 +1,5 @@
-//! Builds the documentation's site, which checks its links, and searches it in Chromium. `e2e/browser/search.py` drives the browser.
+//! Builds the documentation's site, which checks its links, and searches it in Chromium.
+//! `e2e/browser/search.py` drives the browser.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! `spec.follow` with `zookeeper-operator local`: a planned promotion, a refused one, and one after a disaster.
-//! At long depth the source is Apache's, too.
+//! `spec.follow` with `zookeeper-operator local`: a planned promotion, a refused one, and one after
+//! a disaster. At long depth the source is Apache's, too.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
@@ -139,7 +139,8 @@ fn a_standby_keeps_its_data_when_the_source_starts_again_empty() -> Result<()> {
     Ok(())
 }
 
-/// The source comes back and takes writes. The standby shows none of them, and the source takes none of its clients.
+/// The source comes back and takes writes. The standby shows none of them, and the source takes
+/// none of its clients.
 fn check_return(sites: &mut Sites, mut client: Client, standby: &[SocketAddr]) -> Result<()> {
     let ours = create(&mut client, "/ours")?;
     sites.source.start_all()?;
@@ -198,7 +199,8 @@ impl Sites {
         })
     }
 
-    /// Runs `zke promote`, and calls `stop` when it asks for that. Returns its exit code and its last messages.
+    /// Runs `zke promote`, and calls `stop` when it asks for that. Returns its exit code and its
+    /// last messages.
     fn promote(
         &mut self,
         stop: impl FnOnce(&mut Self) -> Result<()>,

@@ -1,4 +1,5 @@
-//! Replays cases that once lost acknowledged writes, sessions or the leader. `ZK_E2E_TIMES=20` plays each of them 20 times.
+//! Replays cases that once lost acknowledged writes, sessions or the leader. `ZK_E2E_TIMES=20`
+//! plays each of them 20 times.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -72,8 +73,8 @@ fn missing(address: SocketAddr, paths: &[String]) -> Result<usize> {
         .count())
 }
 
-/// Checks that each server has all acknowledged writes. Retries, because a server that gets its vote back disconnects its
-/// clients once more.
+/// Checks that each server has all acknowledged writes. Retries, because a server that gets its
+/// vote back disconnects its clients once more.
 fn nothing_is_lost(ensemble: &mut Ensemble, paths: &[String]) -> Result<()> {
     ensemble.wait_serving()?;
     for address in ensemble.addresses() {
@@ -103,7 +104,8 @@ fn who_was_called_new_once_does_not_vote_when_its_data_are_damaged() -> Result<(
         || {
             let mut ensemble = Ensemble::prepare(&spec(3, 0))?;
             start_alone(&mut ensemble, 1)?;
-            // Server 1 is already waiting for the others. They start before it restarts, so the file is out of date by then.
+            // Server 1 is already waiting for the others. They start before it restarts, so the
+            // file is out of date by then.
             initialize(&mut ensemble, 1)?;
             ensemble.start_all()?;
 
@@ -150,7 +152,8 @@ fn who_has_lost_its_disk_does_not_take_old_votes_for_news() -> Result<()> {
         let mut ensemble = Ensemble::prepare(&spec(3, 0).setting("syncLimit=4"))?;
         let port = ensemble.server(3).ports.quorum;
         let (one, two) = (ensemble.relay(1, port)?, ensemble.relay(2, port)?);
-        // In the first election, the others receive nothing from server 1. So their last message to it is their vote.
+        // In the first election, the others receive nothing from server 1. So their last message to
+        // it is their vote.
         let calls = Calls::new(&mut ensemble)?;
         calls.set(Way::Hangs, |_| true);
         for id in [1, 2, 3] {
@@ -165,7 +168,8 @@ fn who_has_lost_its_disk_does_not_take_old_votes_for_news() -> Result<()> {
             "server 3 does not lead, although it has the greatest id"
         );
 
-        // Server 1 acknowledges a write and loses its disk, while the leader's messages to server 2 are still in flight.
+        // Server 1 acknowledges a write and loses its disk, while the leader's messages to server 2
+        // are still in flight.
         two.set(Way::Hangs);
         ensemble.server(2).pause()?;
         let paths = ["/acknowledged".to_owned()];
@@ -234,7 +238,8 @@ fn no_session_ends_that_a_server_hears_while_the_leader_stands_still() -> Result
                 sleep(Duration::from_millis(ms));
                 ensemble.server(leader).resume()
             };
-            // The followers wait for four times the leader's longest recent silence, so each of these pauses is tolerated.
+            // The followers wait for four times the leader's longest recent silence, so each of
+            // these pauses is tolerated.
             let stalled = [700, 2200, 4000].into_iter().try_for_each(stall);
             sleep(Duration::from_secs(1));
             done.store(true, Ordering::Relaxed);

@@ -1,4 +1,5 @@
-//! Tests `zke top` with several members: it finds one client among many, and names the members that cannot tell.
+//! Tests `zke top` with several members: it finds one client among many, and names the members that
+//! cannot tell.
 
 use std::time::{Duration, Instant};
 

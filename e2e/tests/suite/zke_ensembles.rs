@@ -1,4 +1,5 @@
-//! Tests zke's commands for ensembles with `zookeeper-operator local`. The guide on a lost quorum tests `recover`.
+//! Tests zke's commands for ensembles with `zookeeper-operator local`. The guide on a lost quorum
+//! tests `recover`.
 
 use std::fs;
 use std::process::Command;

@@ -1,4 +1,5 @@
-//! One history in any source, as snapshots and a log; and the replay that makes a tree of them. All of this blocks.
+//! One history in any source, as snapshots and a log; and the replay that makes a tree of them. All
+//! of this blocks.
 
 use std::cell::Cell;
 use std::hash::{BuildHasher, RandomState};
@@ -30,7 +31,8 @@ pub(crate) trait Archive {
     fn snapshot(&self, not_after: Zxid) -> Result<Option<Zxid>>;
     /// Reads a snapshot.
     fn read(&self, snapshot: Zxid, body: &mut Body<'_>) -> Result<SnapshotTrailer>;
-    /// The log behind a snapshot or transaction, which may begin with that one. A hole or a lost end is an error.
+    /// The log behind a snapshot or transaction, which may begin with that one. A hole or a lost
+    /// end is an error.
     fn records(&self, from: Zxid) -> Result<Records<'_>>;
     /// The time after which it may lack writes, if that is known.
     fn until(&self) -> Option<Timestamp>;
@@ -52,11 +54,13 @@ pub(crate) type Records<'a> = Box<dyn Iterator<Item = Result<Record>> + 'a>;
 pub struct Tree {
     /// The tree, the sessions and the last zxid.
     pub replica: Replica,
-    /// Things that a person should be told, such as a damaged snapshot for which an older one stood in.
+    /// Things that a person should be told, such as a damaged snapshot for which an older one stood
+    /// in.
     pub warnings: Vec<String>,
 }
 
-/// Replays the log over the newest snapshot that fits. An older one stands in if that is damaged, or is fuzzy up to a later point.
+/// Replays the log over the newest snapshot that fits. An older one stands in if that is damaged,
+/// or is fuzzy up to a later point.
 pub(crate) fn tree_at(cx: &Work, archive: &dyn Archive, point: Point) -> Result<Tree> {
     let (mut not_after, mut damage) = (point.limit(), Vec::new());
     while let Some(snapshot) = base(archive, point, not_after)? {
@@ -280,8 +284,8 @@ impl<I: Iterator<Item = Result<Bytes>>> Read for Download<I> {
     }
 }
 
-/// The last transaction of which a snapshot may hold a part. Apache's are written while the tree changes. Before 3.6, only the
-/// nodes tell.
+/// The last transaction of which a snapshot may hold a part. Apache's are written while the tree
+/// changes. Before 3.6, only the nodes tell.
 pub(crate) fn exact_from(tree: &DataTree, trailer: SnapshotTrailer) -> Zxid {
     let told = trailer.last_zxid.or(trailer.digest.map(|(zxid, _)| zxid));
     told.unwrap_or_else(|| {

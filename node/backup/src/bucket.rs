@@ -1,4 +1,5 @@
-//! The place of one ensemble's backup: a prefix in S3, GCS or Azure, or a folder. It knows nothing of the format.
+//! The place of one ensemble's backup: a prefix in S3, GCS or Azure, or a folder. It knows nothing
+//! of the format.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -26,8 +27,8 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// Parses `s3://BUCKET/PATH`, `gs://…`, `az://…`, `file:///PATH` or the path of a folder. Sends no request.
-    /// Keys and endpoints come from the variables `AWS_…`, `GOOGLE_…` and `AZURE_…`.
+    /// Parses `s3://BUCKET/PATH`, `gs://…`, `az://…`, `file:///PATH` or the path of a folder. Sends
+    /// no request. Keys and endpoints come from the variables `AWS_…`, `GOOGLE_…` and `AZURE_…`.
     pub fn open(url: &str) -> Result<Self> {
         let invalid = |error: &dyn std::error::Error| Error::invalid(url, error);
         let (store, prefix): (Arc<dyn ObjectStore>, _) = match folder_of(url) {
@@ -124,7 +125,8 @@ impl Bucket {
             .await
         {
             Err(object_store::Error::AlreadyExists { .. }) => Ok(false),
-            // In a folder, this is how `object_store` reports the link that gives the file its name.
+            // In a folder, this is how `object_store` reports the link that gives the file its
+            // name.
             Err(error)
                 if let Some((_, why)) = error.to_string().split_once("Unable to rename file") =>
             {
@@ -176,7 +178,8 @@ impl Bucket {
         Ok(())
     }
 
-    /// Fails if the store lets an object be created twice. The object stays, so that two shippers can test at once.
+    /// Fails if the store lets an object be created twice. The object stays, so that two shippers
+    /// can test at once.
     pub(crate) async fn test_create_only(&self) -> Result<()> {
         let create = || {
             self.create(
@@ -231,7 +234,8 @@ impl Bucket {
     }
 }
 
-/// The code and the first sentence of a store's answer in XML. The rest is long, and may quote the keys' id and the request.
+/// The code and the first sentence of a store's answer in XML. The rest is long, and may quote the
+/// keys' id and the request.
 fn gist(answer: &str) -> Option<String> {
     let field = |name: &str| {
         answer
@@ -270,7 +274,8 @@ fn resolve(folder: &std::path::Path) -> Result<PathBuf> {
     }
 }
 
-/// Goes on where a download breaks, as long as each try brings something. The client itself does that only in the first seconds.
+/// Goes on where a download breaks, as long as each try brings something. The client itself does
+/// that only in the first seconds.
 fn resuming(store: Arc<dyn ObjectStore>, path: Path, mut object: GetResult) -> GetResult {
     let GetResultPayload::Stream(body) = object.payload else {
         return object;

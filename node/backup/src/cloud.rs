@@ -1,4 +1,5 @@
-//! The clients of S3, GCS and Azure, with their settings from the environment: keys, CAs, checksums and deadlines.
+//! The clients of S3, GCS and Azure, with their settings from the environment: keys, CAs, checksums
+//! and deadlines.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,7 +52,8 @@ pub(crate) fn open(url: &Url) -> Result<Arc<dyn ObjectStore>> {
     })
 }
 
-/// Obeys `AWS_EC2_METADATA_DISABLED`, as Amazon's tools do. Without keys, `object_store` asks the metadata service.
+/// Obeys `AWS_EC2_METADATA_DISABLED`, as Amazon's tools do. Without keys, `object_store` asks the
+/// metadata service.
 fn s3() -> Result<AmazonS3Builder> {
     let is = |name, word| variable(name).is_some_and(|value| value.eq_ignore_ascii_case(word));
     let ways: [&[&str]; 4] = [
@@ -145,7 +147,8 @@ impl HttpConnector for Connector {
     }
 }
 
-/// Gives an upload time by its size. The read timeout of `reqwest` would end it even while it moves.
+/// Gives an upload time by its size. The read timeout of `reqwest` would end it even while it
+/// moves.
 #[derive(Debug)]
 struct Deadlines {
     brisk: HttpClient,

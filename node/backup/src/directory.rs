@@ -1,4 +1,5 @@
-//! A server's data directory as a source: ours or Apache's. It writes nothing and takes no lock, so the server may be running.
+//! A server's data directory as a source: ours or Apache's. It writes nothing and takes no lock, so
+//! the server may be running.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -30,7 +31,8 @@ impl Directory {
         [&self.data, self.log.as_ref().unwrap_or(&self.data)]
     }
 
-    /// An error if there is no log, unless our server's marks or a seed show that there need be none.
+    /// An error if there is no log, unless our server's marks or a seed show that there need be
+    /// none.
     pub(crate) fn missing_log(&self) -> Result<Option<Error>> {
         let log_dir = files_in(self.both()[1]);
         let names = Dir::real(&self.data).names()?;
@@ -40,7 +42,8 @@ impl Directory {
         Ok((!is_whole).then(|| no_log(self.data.display())))
     }
 
-    /// The highest epoch that the server has seen or promised. Damaged notes are passed over: the names of files remain.
+    /// The highest epoch that the server has seen or promised. Damaged notes are passed over: the
+    /// names of files remain.
     pub(crate) fn highest_epoch(&self) -> Result<Epoch> {
         let [snap_dir, log_dir] = self.both().map(files_in);
         let files = [dirs::snapshot_files(&snap_dir)?, dirs::log_files(&log_dir)?].concat();
@@ -71,7 +74,8 @@ pub(crate) struct Files {
     snap_dir: Dir,
     log_dir: Dir,
     snapshots: BTreeMap<Zxid, PathBuf>,
-    /// Transactions that are known to have been there. Without them, the loss of an epoch's end would not show.
+    /// Transactions that are known to have been there. Without them, the loss of an epoch's end
+    /// would not show.
     milestones: BTreeSet<Zxid>,
 }
 
@@ -133,7 +137,8 @@ impl Files {
 
     /// Reads the log. It may go on behind any of the snapshots in `bridges`.
     fn walk(&self, from: Zxid, bridges: Vec<Zxid>) -> Result<Records<'_>> {
-        // As in a server's start, a log file that ends with `from` is not needed, and may be damaged.
+        // As in a server's start, a log file that ends with `from` is not needed, and may be
+        // damaged.
         let (mut reader, mut last) = (
             LogReader::open(&self.log_dir, Zxid(from.0.saturating_add(1)))?,
             from,
@@ -176,7 +181,8 @@ impl Files {
         Ok(Box::new(std::iter::from_fn(move || next().transpose())))
     }
 
-    /// True if a record that looked broken is whole at a second look. Then the reader had caught up with a running server.
+    /// True if a record that looked broken is whole at a second look. Then the reader had caught up
+    /// with a running server.
     fn was_being_written(&self, error: &StorageError) -> bool {
         let StorageError::LogDamaged { path, last, .. } = error else {
             return false;

@@ -41,7 +41,8 @@ impl Folder {
         }
     }
 
-    /// The histories of a backup, oldest first. A folder with nothing but snapshots is none: it was never finished.
+    /// The histories of a backup, oldest first. A folder with nothing but snapshots is none: it was
+    /// never finished.
     pub(crate) async fn all(root: &Bucket) -> Result<Vec<Self>> {
         let numbers: BTreeSet<u32> = root
             .folders()
@@ -85,7 +86,8 @@ impl Folder {
         format::decode_note(&self.place(note), &bytes)
     }
 
-    /// The head. It is written before the first segment, so only a history without segments may lack it.
+    /// The head. It is written before the first segment, so only a history without segments may
+    /// lack it.
     pub(crate) async fn head(&self, first: Mark) -> Result<Head> {
         match self.note(Object::Head).await {
             Err(Error::Missing { .. }) if self.list().await?.segments.is_empty() => {
@@ -111,8 +113,9 @@ impl Folder {
         Ok(listing)
     }
 
-    /// Stores a snapshot file. Download, compression and upload run side by side. A member ends a download that stalls, so
-    /// what a slow link has not taken yet waits in memory. That is less than the tree which the proof needs afterwards.
+    /// Stores a snapshot file. Download, compression and upload run side by side. A member ends a
+    /// download that stalls, so what a slow link has not taken yet waits in memory. That is less
+    /// than the tree which the proof needs afterwards.
     pub(crate) async fn put_snapshot(
         &self,
         progress: &Progress,

@@ -21,7 +21,8 @@ pub(crate) enum Object {
     /// Is empty. It says that a snapshot was proved, and when.
     Proof(Zxid, Timestamp),
     Snapshot(Zxid),
-    /// Holds a segment of the log. It begins with this transaction, with which the segment before ends.
+    /// Holds a segment of the log. It begins with this transaction, with which the segment before
+    /// ends.
     Segment(Zxid),
 }
 
@@ -49,7 +50,8 @@ impl Object {
     }
 }
 
-/// The name of a history's folder. With numbers, two shippers want the same name, and no clock decides which is newest.
+/// The name of a history's folder. With numbers, two shippers want the same name, and no clock
+/// decides which is newest.
 pub(crate) fn folder_name(history: u32) -> String {
     format!("history.{history:06}")
 }
@@ -81,7 +83,8 @@ pub(crate) struct Beginning {
     pub(crate) first: Mark,
 }
 
-/// The content of `head.json`: the chain reaches at least this far. Nothing else would show the loss of its last segment.
+/// The content of `head.json`: the chain reaches at least this far. Nothing else would show the
+/// loss of its last segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     pub(crate) last: Mark,
@@ -178,8 +181,8 @@ impl Segment {
     }
 }
 
-/// The records of the segment `name`. Unlike a server's log file, a segment is never torn or padded, and has at least two.
-/// The caller stops at the first error.
+/// The records of the segment `name`. Unlike a server's log file, a segment is never torn or
+/// padded, and has at least two. The caller stops at the first error.
 pub(crate) fn read_segment(
     place: String,
     name: Zxid,

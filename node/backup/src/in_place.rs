@@ -1,7 +1,8 @@
 //! Restores a tree, or a part of it, into a running ensemble.
 //!
-//! The steps are ordinary transactions, so other clients work on, and their watches fire. It is not atomic. Whatever goes wrong, read the
-//! present tree again and repeat it: only what still differs is written.
+//! The steps are ordinary transactions, so other clients work on, and their watches fire. It is not
+//! atomic. Whatever goes wrong, read the present tree again and repeat it: only what still differs
+//! is written.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,7 +15,8 @@ pub use node_core::replica::tree::Scope;
 use node_core::replica::tree::{Comparison, DataTree, Owner, Restoration, Task};
 use tokio::time::{Instant, sleep, timeout};
 
-/// The way from the present tree to the wanted one. Both must be read with extended types, or TTL nodes look ephemeral.
+/// The way from the present tree to the wanted one. Both must be read with extended types, or TTL
+/// nodes look ephemeral.
 #[derive(Clone, Copy, Debug)]
 pub struct Plan<'a> {
     wanted: &'a DataTree,
@@ -22,7 +24,8 @@ pub struct Plan<'a> {
     scope: Scope<'a>,
 }
 
-/// The effect that a plan would have. All paths are sorted. A node that changes its kind is both deleted and created.
+/// The effect that a plan would have. All paths are sorted. A node that changes its kind is both
+/// deleted and created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Preview {
     /// New nodes.
@@ -148,8 +151,8 @@ impl<'a> Plan<'a> {
         all
     }
 
-    /// Writes the differences as the superuser. If you drop the future, close the session: until then no other restore can begin, and no
-    /// container expires.
+    /// Writes the differences as the superuser. If you drop the future, close the session: until
+    /// then no other restore can begin, and no container expires.
     pub async fn apply(
         &self,
         client: &Client,
@@ -203,7 +206,8 @@ impl<'a> Plan<'a> {
         self.scope.root == "/"
     }
 
-    /// True if an ephemeral node of the wanted tree is in the scope, and will not be there afterwards.
+    /// True if an ephemeral node of the wanted tree is in the scope, and will not be there
+    /// afterwards.
     fn is_lost(&self, path: &str) -> bool {
         let owner = self.present.get(path).map(|node| node.owner());
         let stays = matches!(owner, Some(Owner::Session(_))) && !self.is_whole();
@@ -227,7 +231,8 @@ impl Error {
     }
 }
 
-/// Waits for an answer, and passes its code to `accepts`. Fails if it is an error that is not accepted.
+/// Waits for an answer, and passes its code to `accepts`. Fails if it is an error that is not
+/// accepted.
 async fn wait(
     reply: Pending<Response>,
     path: String,

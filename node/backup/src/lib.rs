@@ -1,4 +1,5 @@
-//! A tree at any point of its history: backups, and new starts from them (docs/reference/backup.md).
+//! A tree at any point of its history: backups, and new starts from them
+//! (docs/reference/backup.md).
 //!
 //! ```text
 //! data directory ─┐

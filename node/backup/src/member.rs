@@ -20,7 +20,8 @@ use crate::error::{Error, FORBIDDEN, Result};
 use crate::record::Record;
 use crate::work::{Work, prefetch, wait};
 
-/// A session of the superuser with a server. Make one from a client that has no chroot, and read one snapshot at a time.
+/// A session of the superuser with a server. Make one from a client that has no chroot, and read
+/// one snapshot at a time.
 #[derive(Clone)]
 pub struct Member(Arc<dyn Fn(Request) -> BoxFuture<'static, Result<Answer>> + Send + Sync>);
 

@@ -24,7 +24,8 @@ pub(crate) struct Single {
 }
 
 impl Single {
-    /// Reads the whole file, because only its end tells the zxid. Damage shows when it is read again.
+    /// Reads the whole file, because only its end tells the zxid. Damage shows when it is read
+    /// again.
     pub(crate) fn open(cx: &Work, path: &Path) -> Result<Self> {
         let (place, mut magic) = (path.display().to_string(), Vec::new());
         File::open(path)

@@ -1,4 +1,5 @@
-//! The questions that every source answers: its tree at a point, its transactions, its range, and if it is whole.
+//! The questions that every source answers: its tree at a point, its transactions, its range, and
+//! if it is whole.
 
 use std::path::Path;
 
@@ -27,7 +28,8 @@ use crate::work::{Progress, Step, Work, wait};
 pub enum Source {
     /// The files of a server, or one snapshot file. The end of its log may not be committed.
     Directory(Directory),
-    /// A backup. Without the number of a history, a point belongs to the newest one that began before it.
+    /// A backup. Without the number of a history, a point belongs to the newest one that began
+    /// before it.
     Backup(Bucket, Option<u32>),
     /// A running ensemble, as far back as the server's files reach.
     Ensemble(Member),
@@ -63,7 +65,8 @@ pub struct Checked {
     pub transactions: u64,
     /// The latest point before any damage in the log, if a whole snapshot leads there.
     pub good_until: Option<Zxid>,
-    /// The first damaged record or missing segment, and then each bad snapshot. Empty if the history is whole.
+    /// The first damaged record or missing segment, and then each bad snapshot. Empty if the
+    /// history is whole.
     pub damage: Vec<Error>,
 }
 
@@ -74,8 +77,8 @@ pub async fn tree_at(source: &Source, point: Point, progress: &Progress) -> Resu
 }
 
 impl Source {
-    /// Tells a data directory from a backup. `place` is a path, or a URL as for [`Bucket::open`]. It may end with the folder of one
-    /// history. A folder that does not exist is an error.
+    /// Tells a data directory from a backup. `place` is a path, or a URL as for [`Bucket::open`].
+    /// It may end with the folder of one history. A folder that does not exist is an error.
     pub fn open(place: &str, log_dir: Option<&Path>) -> Result<Self> {
         let trimmed = place.trim_end_matches('/');
         let (root, name) = trimmed.rsplit_once('/').unwrap_or((".", trimmed));
@@ -123,8 +126,9 @@ impl Source {
         .await
     }
 
-    /// The transactions after a point, or from the oldest snapshot on if that is later. So `Point::Zxid(Zxid::ZERO)` gives all.
-    /// Those of a backup go on through its later histories. The stream ends with the source, or with its first error.
+    /// The transactions after a point, or from the oldest snapshot on if that is later. So
+    /// `Point::Zxid(Zxid::ZERO)` gives all. Those of a backup go on through its later histories.
+    /// The stream ends with the source, or with its first error.
     pub fn transactions(
         &self,
         after: Point,
@@ -165,7 +169,8 @@ impl Source {
             .boxed()
     }
 
-    /// Reads every snapshot and transaction. Damage is part of the result; an error means that the source was not read.
+    /// Reads every snapshot and transaction. Damage is part of the result; an error means that the
+    /// source was not read.
     pub async fn check(&self, progress: &Progress) -> Result<Vec<Checked>> {
         let source = self.clone();
         Work::run(progress, move |cx| {
@@ -182,7 +187,8 @@ impl Source {
         self.part_at(cx, point)?.tree_at(cx, point)
     }
 
-    /// The history to which a point belongs. A time in an abandoned one is ambiguous: two ensembles may have run then.
+    /// The history to which a point belongs. A time in an abandoned one is ambiguous: two ensembles
+    /// may have run then.
     pub(crate) fn part_at(&self, cx: &Work, point: Point) -> Result<Part> {
         let mut parts = self.parts_from(cx, point)?;
         let part = parts.remove(0);

@@ -1,5 +1,6 @@
-//! One history of a backup as a source. The reader follows the chain by the names that the segments imply. The listing only tells
-//! where to begin and what to fetch ahead, so a shipper may be at work.
+//! One history of a backup as a source. The reader follows the chain by the names that the segments
+//! imply. The listing only tells where to begin and what to fetch ahead, so a shipper may be at
+//! work.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,7 +69,8 @@ impl Stored {
         })
     }
 
-    /// Fails if the listing lacks a snapshot that a restore would use, or one of the `known` segments that has not expired.
+    /// Fails if the listing lacks a snapshot that a restore would use, or one of the `known`
+    /// segments that has not expired.
     pub(crate) fn ensure_listed(&self, known: &BTreeSet<Zxid>) -> Result<()> {
         let Listing {
             snapshots,
@@ -86,7 +88,8 @@ impl Stored {
         }
     }
 
-    /// The last transaction, and the time until which nothing is missing. The head may be behind the segments.
+    /// The last transaction, and the time until which nothing is missing. The head may be behind
+    /// the segments.
     pub(crate) fn end(&self) -> Result<(Zxid, Option<Timestamp>)> {
         let (mut last, mut until) = (self.head()?.last.zxid, self.until());
         if let Some((name, _)) = self.listing.segments.range(last..).next_back() {

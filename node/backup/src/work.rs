@@ -1,4 +1,5 @@
-//! Long work on a thread of its own: it reports its progress, waits for downloads, and ends when nobody waits for it.
+//! Long work on a thread of its own: it reports its progress, waits for downloads, and ends when
+//! nobody waits for it.
 
 use std::cell::Cell;
 use std::sync::{Arc, Weak};
@@ -10,7 +11,8 @@ use tokio::task::JoinError;
 
 use crate::error::{Error, Result};
 
-/// A receiver of progress. It is called often and from any thread, so it must be quick. The default ignores it.
+/// A receiver of progress. It is called often and from any thread, so it must be quick. The default
+/// ignores it.
 #[derive(Clone)]
 pub struct Progress(Arc<dyn Fn(Step, u64) + Send + Sync>);
 

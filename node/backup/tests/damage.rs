@@ -170,7 +170,8 @@ async fn a_running_shipper_replaces_what_vanishes_without_waiting_for_a_proof() 
     }
 }
 
-/// The sample has a name and a content on each line. Binary content is in hex. It must never change.
+/// The sample has a name and a content on each line. Binary content is in hex. It must never
+/// change.
 async fn sample(text: &str) -> Store {
     let object = |line: &str| {
         let (name, content) = line.split_once('=').unwrap();

@@ -1,4 +1,5 @@
-//! An ensemble in memory, which remembers its tree after each transaction. Each transaction takes a second.
+//! An ensemble in memory, which remembers its tree after each transaction. Each transaction takes a
+//! second.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -104,7 +105,8 @@ impl Model {
         state.next = Zxid::new(Epoch(state.next.epoch().0 + epochs), 1);
     }
 
-    /// Another ensemble with the same tree, which begins this many epochs later and has no older log.
+    /// Another ensemble with the same tree, which begins this many epochs later and has no older
+    /// log.
     pub(crate) fn copy(&self, epochs: i64) -> Self {
         let copy = Self::empty();
         for bytes in self.0.lock().log.values().skip(1) {

@@ -89,7 +89,8 @@ async fn a_seed_has_every_fix() {
     }
 }
 
-/// A directory in the place of a file, or the reverse, stops a seed there. The last two stand for crashes around the last renames.
+/// A directory in the place of a file, or the reverse, stops a seed there. The last two stand for
+/// crashes around the last renames.
 const STEPS: [&str; 7] = [
     "data/seed.t/ready.json.tmp/x",
     "log/seed.t",

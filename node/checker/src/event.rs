@@ -32,7 +32,8 @@ pub enum Event {
     Disconnected {
         /// The session.
         session: i64,
-        /// True if its client forgets its watches. Otherwise it registers them again before its next request.
+        /// True if its client forgets its watches. Otherwise it registers them again before its
+        /// next request.
         forgets_watches: bool,
     },
     /// A session has begun, or a server has accepted it again.

@@ -1,12 +1,14 @@
-//! Checks what the clients of an ensemble saw against ZooKeeper's promises, in linear time apart from sorting.
+//! Checks what the clients of an ensemble saw against ZooKeeper's promises, in linear time apart
+//! from sorting.
 //!
-//! A history is a list of [`Event`]s in the order in which one observer recorded them. It records a request before it
-//! is sent, and an answer after it has arrived. Every answer of a server carries a zxid: a write's own, or for a read
-//! the last one that the server had applied. So the order of all writes is known. Only the place of a write without an
-//! answer must be guessed: it may take effect at any later time, at most once, or never.
+//! A history is a list of [`Event`]s in the order in which one observer recorded them. It records a
+//! request before it is sent, and an answer after it has arrived. Every answer of a server carries
+//! a zxid: a write's own, or for a read the last one that the server had applied. So the order of
+//! all writes is known. Only the place of a write without an answer must be guessed: it may take
+//! effect at any later time, at most once, or never.
 //!
-//! The caller must ensure that every path is absent at the beginning, that every value is written only once, and that
-//! only the sessions of the history write to its paths.
+//! The caller must ensure that every path is absent at the beginning, that every value is written
+//! only once, and that only the sessions of the history write to its paths.
 
 mod event;
 mod paths;
@@ -21,7 +23,8 @@ use std::fmt;
 /// A promise to clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
-    /// A write that begins after another one was acknowledged comes after it, and no two writes have the same zxid.
+    /// A write that begins after another one was acknowledged comes after it, and no two writes
+    /// have the same zxid.
     LinearizableWrites,
     /// A session's requests are answered, and its writes done, in the order in which it sent them.
     SessionOrder,

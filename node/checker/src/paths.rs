@@ -1,4 +1,5 @@
-//! Checks each path by itself: in the order of the zxids, every known fact must be possible after the facts before it.
+//! Checks each path by itself: in the order of the zxids, every known fact must be possible after
+//! the facts before it.
 
 use std::collections::BTreeMap;
 
@@ -72,8 +73,8 @@ struct Check<'a, 'b> {
     pinned: BTreeMap<u64, (i64, u64)>,
     /// The zxid from which a session's nodes must be gone, and the request that proves it.
     gone_by: BTreeMap<i64, (i64, u64)>,
-    /// The zxid at which a session's node was gone though nobody had deleted it, the request that proves it, and the
-    /// last request that showed the node.
+    /// The zxid at which a session's node was gone though nobody had deleted it, the request that
+    /// proves it, and the last request that showed the node.
     vanished: BTreeMap<i64, (i64, u64, u64)>,
     /// The last zxid at which a session's node was seen, and the request that showed it.
     last_seen: BTreeMap<i64, (i64, u64)>,
@@ -110,8 +111,8 @@ pub(crate) fn check<'a>(
     check.changes
 }
 
-/// For each ended session, the zxid from which its nodes must be gone: that of its own `closeSession`, or of any write
-/// that began after the client was told.
+/// For each ended session, the zxid from which its nodes must be gone: that of its own
+/// `closeSession`, or of any write that began after the client was told.
 fn ends(history: &[Event], ops: &BTreeMap<u64, Op<'_>>) -> BTreeMap<i64, (i64, u64)> {
     let mut ends = BTreeMap::new();
     let mut first_write: Option<(i64, u64)> = None;
@@ -242,8 +243,8 @@ impl<'a> Check<'a, '_> {
         self.found.add(rule, why, places);
     }
 
-    /// The number of values for a path with unknown outcomes. They are not used up, because a later read may show where
-    /// one of them belongs.
+    /// The number of values for a path with unknown outcomes. They are not used up, because a later
+    /// read may show where one of them belongs.
     fn unknown_sets(&self, path: &str) -> usize {
         self.pools.get(path).map_or(0, |pool| pool.sets)
     }
@@ -255,7 +256,8 @@ impl<'a> Check<'a, '_> {
         pools.any(|pool| pool.creates > 0)
     }
 
-    /// Returns true if a deletion with an unknown outcome can explain that a node is gone, and uses it up.
+    /// Returns true if a deletion with an unknown outcome can explain that a node is gone, and uses
+    /// it up.
     fn deleted_unknown(&mut self, path: &str) -> bool {
         let pool = self.pools.get_mut(path).filter(|pool| pool.deletes > 0);
         pool.map(|pool| pool.deletes -= 1).is_some()
@@ -287,7 +289,8 @@ impl<'a> Check<'a, '_> {
         self.changes.0.entry(path).or_default().push((zxid, at));
     }
 
-    /// Returns the state after a fact. `ops` are the requests that prove the fact and the state before it.
+    /// Returns the state after a fact. `ops` are the requests that prove the fact and the state
+    /// before it.
     fn follow(&mut self, path: &'a str, state: State, zxid: i64, fact: Fact, ops: &[u64]) -> State {
         match fact {
             Fact::Created { value, owner } => {

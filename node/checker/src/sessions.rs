@@ -1,4 +1,5 @@
-//! Checks that need only the zxids of answers: the order of writes, of a session's requests, and of the states it sees.
+//! Checks that need only the zxids of answers: the order of writes, of a session's requests, and of
+//! the states it sees.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,7 +11,8 @@ struct Session {
     waiting: VecDeque<u64>,
     /// The newest zxid that it has seen, and the request that showed it.
     seen: Option<(i64, u64)>,
-    /// Its last acknowledged write: the position of the request in the history, the zxid, and the request.
+    /// Its last acknowledged write: the position of the request in the history, the zxid, and the
+    /// request.
     written: Option<(usize, i64, u64)>,
 }
 

@@ -7,7 +7,8 @@ use crate::{Call, Event, Found, Op, Reply, Rule};
 
 #[derive(Clone, Copy)]
 struct Watch {
-    /// The first change that it must report, if the history knows one: zxid, and position of the event that proves it.
+    /// The first change that it must report, if the history knows one: zxid, and position of the
+    /// event that proves it.
     due: Option<(i64, usize)>,
     set_by: u64,
 }

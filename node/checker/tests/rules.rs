@@ -101,8 +101,8 @@ impl Story {
         assert!(violations.is_empty(), "{violations:#?}");
     }
 
-    /// Checks that the history breaks this rule only, and that the reported events prove it: all of them, but not
-    /// without any one.
+    /// Checks that the history breaks this rule only, and that the reported events prove it: all of
+    /// them, but not without any one.
     fn breaks(&self, rule: Rule) {
         let alone = self.breaks_only(rule);
         for left_out in &alone {

@@ -1,8 +1,10 @@
-//! A tour of the client: nodes, a watch, a transaction, an error, and the end of a session. It uses `/tour`, and deletes it again.
+//! A tour of the client: nodes, a watch, a transaction, an error, and the end of a session. It uses
+//! `/tour`, and deletes it again.
 //!
 //! `cargo run -p node-client --example tour -- HOST:PORT`
 //!
-//! It is written for 0.3.0, and a test compiles it with that release, too. So show newer functions in another example.
+//! It is written for 0.3.0, and a test compiles it with that release, too. So show newer functions
+//! in another example.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Single connections without a runtime, for probes and for tests of a server. Nothing here pings or reconnects.
+//! Single connections without a runtime, for probes and for tests of a server. Nothing here pings
+//! or reconnects.
 
 use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -18,7 +19,8 @@ pub struct Connection<S> {
 }
 
 impl<S: Read + Write> Connection<S> {
-    /// Wraps a stream. With a `read_ahead` of 0 bytes, all that was not asked for stays in the socket.
+    /// Wraps a stream. With a `read_ahead` of 0 bytes, all that was not asked for stays in the
+    /// socket.
     pub fn new(stream: S, read_ahead: usize) -> Self {
         Self {
             stream: BufReader::with_capacity(read_ahead, stream),
@@ -68,7 +70,8 @@ pub fn read_frame(stream: &mut impl Read) -> io::Result<Bytes> {
     Ok(frame.into())
 }
 
-/// Sends a four-letter word without TLS, and reads the whole answer. The timeout is for all of that.
+/// Sends a four-letter word without TLS, and reads the whole answer. The timeout is for all of
+/// that.
 pub fn four_letter_word(
     address: impl ToSocketAddrs,
     word: &str,

@@ -89,7 +89,8 @@ impl Builder {
         self
     }
 
-    /// Also accepts a server that has no quorum. Its data may be old, and it refuses writes and `sync` with `NOT_READ_ONLY`.
+    /// Also accepts a server that has no quorum. Its data may be old, and it refuses writes and
+    /// `sync` with `NOT_READ_ONLY`.
     pub fn read_only(mut self) -> Self {
         self.read_only = true;
         self
@@ -101,7 +102,8 @@ impl Builder {
         self
     }
 
-    /// Logs in with SASL on each connection. Kerberos needs the feature `kerberos` of the crate `sasl`, and servers named `zookeeper/HOST`.
+    /// Logs in with SASL on each connection. Kerberos needs the feature `kerberos` of the crate
+    /// `sasl`, and servers named `zookeeper/HOST`.
     pub fn sasl(mut self, initiator: Initiator) -> Self {
         self.sasl = Some(initiator);
         self
@@ -118,13 +120,15 @@ impl Builder {
         self
     }
 
-    /// Takes over a session, such as that of a process that has crashed. Call [`Client::sync`] to see all that it has seen.
+    /// Takes over a session, such as that of a process that has crashed. Call [`Client::sync`] to
+    /// see all that it has seen.
     pub fn resume(mut self, ticket: Ticket) -> Self {
         self.ticket = ticket;
         self
     }
 
-    /// Opens a session with one of `servers`, chosen at random. They are given as `a:2181,b:2181/chroot`; port and chroot are optional.
+    /// Opens a session with one of `servers`, chosen at random. They are given as
+    /// `a:2181,b:2181/chroot`; port and chroot are optional.
     pub async fn connect(self, servers: &str) -> Result<Client, Error> {
         let (hosts, root) = servers
             .find('/')
@@ -143,7 +147,8 @@ impl Builder {
         })
     }
 
-    /// Opens a session with the first of `servers` that grants one. Those without TLS settings get the builder's.
+    /// Opens a session with the first of `servers` that grants one. Those without TLS settings get
+    /// the builder's.
     pub async fn connect_to(self, mut servers: Vec<Endpoint>) -> Result<Client, Error> {
         if servers.is_empty() {
             return Err(Error::Invalid("the list of servers is empty".into()));

@@ -20,9 +20,11 @@ use crate::state::{SharedState, State, States};
 use crate::watch::{Watch, WatchStream};
 use crate::watchers::{Kind, Watcher};
 
-/// A session. Clones are cheap and share it. When the last one is dropped, the session is closed in the background.
+/// A session. Clones are cheap and share it. When the last one is dropped, the session is closed in
+/// the background.
 ///
-/// A `version` of `None` matches any version. Null data is read as empty; [`Client::request`] tells the two apart.
+/// A `version` of `None` matches any version. Null data is read as empty; [`Client::request`] tells
+/// the two apart.
 #[derive(Clone, Debug)]
 pub struct Client {
     pub(crate) commands: mpsc::UnboundedSender<Command>,
@@ -63,11 +65,13 @@ impl Client {
         self.call(op::get(path), DATA)
     }
 
-    /// Like [`get`](Self::get), but sees every write that was acknowledged to any client before this call. It costs a [`sync`](Self::sync).
+    /// Like [`get`](Self::get), but sees every write that was acknowledged to any client before
+    /// this call. It costs a [`sync`](Self::sync).
     ///
-    /// This also holds if the client reconnects in between: no server takes a session that has seen more than it has. If the
-    /// connection is lost, the call fails and can be repeated. A read-only server refuses it.
-    /// With Apache's servers, a leader that was replaced without knowing it may still give old data.
+    /// This also holds if the client reconnects in between: no server takes a session that has seen
+    /// more than it has. If the connection is lost, the call fails and can be repeated. A read-only
+    /// server refuses it. With Apache's servers, a leader that was replaced without knowing it may
+    /// still give old data.
     pub fn get_linearizable(
         &self,
         path: &str,
@@ -113,7 +117,8 @@ impl Client {
         self.call(request, pick!(Response::Acl(acl, stat) => (acl, stat)))
     }
 
-    /// Sends several of [`op::get`] and [`op::children`] as one request. Each succeeds or fails by itself.
+    /// Sends several of [`op::get`] and [`op::children`] as one request. Each succeeds or fails by
+    /// itself.
     pub fn multi_read(
         &self,
         reads: impl IntoIterator<Item = Request>,
@@ -121,7 +126,8 @@ impl Client {
         self.call(Request::MultiRead(reads.into_iter().collect()), RESULTS)
     }
 
-    /// Lets the server catch up with the leader, so that later reads see the earlier writes of other clients.
+    /// Lets the server catch up with the leader, so that later reads see the earlier writes of
+    /// other clients.
     pub fn sync(&self, path: &str) -> Pending<()> {
         self.call(Request::Sync { path: path.into() }, NOTHING)
     }
@@ -142,7 +148,8 @@ impl Client {
         )
     }
 
-    /// Replaces a node's data. A server closes the connection if a request exceeds its `jute.maxbuffer`, by default 1 MB.
+    /// Replaces a node's data. A server closes the connection if a request exceeds its
+    /// `jute.maxbuffer`, by default 1 MB.
     pub fn set(&self, path: &str, data: impl Into<Bytes>, version: Option<i32>) -> Pending<Stat> {
         self.call(op::set(path, data, version), STAT)
     }
@@ -190,7 +197,8 @@ impl Client {
         self.once(Request::GetData { path, watch: true }, Kind::Data, DATA)
     }
 
-    /// Like [`exists`](Self::exists), with a watch for the node's creation, its next change or its deletion.
+    /// Like [`exists`](Self::exists), with a watch for the node's creation, its next change or its
+    /// deletion.
     pub fn exists_and_watch(
         &self,
         path: &str,
@@ -203,7 +211,8 @@ impl Client {
         )
     }
 
-    /// Like [`children`](Self::children), with a watch for the next change of the list, or the node's deletion.
+    /// Like [`children`](Self::children), with a watch for the next change of the list, or the
+    /// node's deletion.
     pub fn children_and_watch(
         &self,
         path: &str,
@@ -216,7 +225,8 @@ impl Client {
         )
     }
 
-    /// Watches a node and its list of children until the stream is dropped. The node need not exist.
+    /// Watches a node and its list of children until the stream is dropped. The node need not
+    /// exist.
     pub fn watch(&self, path: &str) -> impl Future<Output = Result<WatchStream, Error>> + use<> {
         self.add_watch(path.into(), Kind::Persistent)
     }
@@ -291,7 +301,8 @@ type Watching<T> = Result<(T, Watch), Error>;
 
 /// # The session and the ensemble
 impl Client {
-    /// Sends any request. The chroot applies to Apache's operations only. The events of a watch that is set this way are dropped.
+    /// Sends any request. The chroot applies to Apache's operations only. The events of a watch
+    /// that is set this way are dropped.
     pub fn request(&self, request: Request) -> Pending<Response> {
         self.call(request, |answer| answer)
     }
@@ -304,7 +315,8 @@ impl Client {
         })
     }
 
-    /// Adds an identity to this connection and all later ones. For the scheme `digest`, the credentials are `user:password`.
+    /// Adds an identity to this connection and all later ones. For the scheme `digest`, the
+    /// credentials are `user:password`.
     pub fn authenticate(&self, scheme: &str, credentials: impl Into<Bytes>) -> Pending<()> {
         let (scheme, auth) = (scheme.into(), credentials.into());
         self.call(Request::Auth { scheme, auth }, NOTHING)
@@ -320,7 +332,8 @@ impl Client {
         self.queue(Ok(()), op::get("/zookeeper/config"), None, DATA)
     }
 
-    /// Changes the membership, and returns the new one. `joining` has lines like `server.4=d:2888:3888;2181`, and `leaving` has ids.
+    /// Changes the membership, and returns the new one. `joining` has lines like
+    /// `server.4=d:2888:3888;2181`, and `leaving` has ids.
     pub fn reconfig(
         &self,
         joining: &[String],
@@ -361,7 +374,8 @@ impl Client {
         self.state.subscribe()
     }
 
-    /// Ends the session for all clones, after the earlier requests. Without a connection it fails at once, and the session is left to expire.
+    /// Ends the session for all clones, after the earlier requests. Without a connection it fails
+    /// at once, and the session is left to expire.
     pub fn close(&self) -> Pending<()> {
         self.call(Request::CloseSession, NOTHING)
     }

@@ -24,7 +24,8 @@ pub struct Endpoint {
 pub struct Tls {
     /// The CAs to trust, and the client's certificate.
     pub config: Arc<ClientConfig>,
-    /// The name in the server's certificate, if it is not the host of the address, as behind a port forward.
+    /// The name in the server's certificate, if it is not the host of the address, as behind a port
+    /// forward.
     pub server_name: Option<String>,
 }
 
@@ -38,7 +39,8 @@ impl From<Arc<ClientConfig>> for Tls {
 }
 
 impl Endpoint {
-    /// Sends a four-letter word such as `srvr`, and reads the whole answer. It needs no session, and has no timeout.
+    /// Sends a four-letter word such as `srvr`, and reads the whole answer. It needs no session,
+    /// and has no timeout.
     pub async fn four_letter_word(&self, word: &str, max_bytes: usize) -> io::Result<String> {
         // The proxy of a service mesh waits for more than four bytes, to guess the protocol.
         match self.ask(&format!("{word}\n"), max_bytes).await {

@@ -50,7 +50,8 @@ pub enum Error {
 }
 
 impl Error {
-    /// The server's error code, if it sent one. An operation that it does not know has [`ErrorCode::UNIMPLEMENTED`].
+    /// The server's error code, if it sent one. An operation that it does not know has
+    /// [`ErrorCode::UNIMPLEMENTED`].
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
@@ -61,7 +62,8 @@ impl Error {
         }
     }
 
-    /// True if the outcome is unknown. Before you repeat such a write, `sync` and read. After any other error, nothing was changed.
+    /// True if the outcome is unknown. Before you repeat such a write, `sync` and read. After any
+    /// other error, nothing was changed.
     #[must_use]
     pub fn may_have_been_carried_out(&self) -> bool {
         matches!(self, Self::ConnectionLost(_))

@@ -17,12 +17,14 @@
 //! # }
 //! ```
 //!
-//! [`Builder`] has the settings for timeouts, TLS, SASL and passwords. [`Client::watch_tree`] follows a whole subtree.
+//! [`Builder`] has the settings for timeouts, TLS, SASL and passwords. [`Client::watch_tree`]
+//! follows a whole subtree.
 //!
 //! # Order
 //!
-//! The call queues a request, not the `await`. So requests are carried out in the order of the calls, and many can be in flight.
-//! Dropping a future does not take its request back. The queue has no limit: await some replies before you add more.
+//! The call queues a request, not the `await`. So requests are carried out in the order of the
+//! calls, and many can be in flight. Dropping a future does not take its request back. The queue
+//! has no limit: await some replies before you add more.
 //!
 //! ```no_run
 //! # async fn example(client: node_client::Client) -> Result<(), node_client::Error> {
@@ -36,10 +38,12 @@
 //!
 //! # When a server fails
 //!
-//! The client takes its session, identities and watches to another server. Requests that were not sent wait for that. Those in flight fail,
-//! and are never repeated: see [`Error::may_have_been_carried_out`].
+//! The client takes its session, identities and watches to another server. Requests that were not
+//! sent wait for that. Those in flight fail, and are never repeated: see
+//! [`Error::may_have_been_carried_out`].
 //!
-//! A client has one session. When that has [ended](End), every request fails, and you connect anew. [`Client::states`] reports each change.
+//! A client has one session. When that has [ended](End), every request fails, and you connect anew.
+//! [`Client::states`] reports each change.
 //!
 //! The client does not use read-only servers, and keeps its list of servers after a `reconfig`.
 

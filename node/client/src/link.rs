@@ -42,7 +42,8 @@ impl Link {
         }
     }
 
-    /// Writes and reads at the same time, because a server stops reading while its replies are not read. It may be cancelled.
+    /// Writes and reads at the same time, because a server stops reading while its replies are not
+    /// read. It may be cancelled.
     pub(crate) async fn transfer(&mut self) -> io::Result<Progress> {
         poll_fn(|cx| {
             let wrote = self.poll_write(cx);

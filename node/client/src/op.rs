@@ -1,4 +1,5 @@
-//! Requests as values, for [`multi`](crate::Client::multi), [`multi_read`](crate::Client::multi_read) and [`request`](crate::Client::request).
+//! Requests as values, for [`multi`](crate::Client::multi),
+//! [`multi_read`](crate::Client::multi_read) and [`request`](crate::Client::request).
 //!
 //! A `version` of `None` matches any version.
 
@@ -8,7 +9,8 @@ use bytes::Bytes;
 use node_wire::proto::client::{CreateMode, CreateRequest, OpCode, Request};
 use node_wire::proto::data::AclList;
 
-/// The kind and the ACL of a new node. A [`CreateMode`] converts to this, with all permissions for everyone.
+/// The kind and the ACL of a new node. A [`CreateMode`] converts to this, with all permissions for
+/// everyone.
 #[derive(Clone, Debug)]
 pub struct CreateOptions {
     mode: CreateMode,
@@ -36,7 +38,8 @@ impl CreateOptions {
         }
     }
 
-    /// Sets the time to live. The server requires it for the two modes with a TTL, and refuses it for others.
+    /// Sets the time to live. The server requires it for the two modes with a TTL, and refuses it
+    /// for others.
     #[must_use]
     pub fn ttl(self, ttl: Duration) -> Self {
         let ttl_ms = ttl.as_millis().try_into().unwrap_or(i64::MAX);

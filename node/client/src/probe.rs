@@ -1,4 +1,5 @@
-//! Finds the settings of a running server, even if it answers no four-letter word. It changes no node.
+//! Finds the settings of a running server, even if it answers no four-letter word. It changes no
+//! node.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -61,7 +62,8 @@ pub async fn logs_in(server: &Endpoint, user: &str, password: &str) -> Result<bo
     }
 }
 
-/// Searches with padded pings, which cost a server one buffer each. It hangs up as soon as it has read a length that is too large.
+/// Searches with padded pings, which cost a server one buffer each. It hangs up as soon as it has
+/// read a length that is too large.
 async fn largest_request(server: &Endpoint) -> io::Result<usize> {
     let (mut low, mut high, mut next) = (1, MIB_MAX, 1);
     while low < high {

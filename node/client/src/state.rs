@@ -18,7 +18,8 @@ use tokio::sync::mpsc;
 pub enum State {
     /// The server with this address serves it.
     Connected(String),
-    /// The client looks for a server. The session may expire meanwhile, so the holder of a lock must pause.
+    /// The client looks for a server. The session may expire meanwhile, so the holder of a lock
+    /// must pause.
     #[default]
     Disconnected,
     /// It is over, and no other state follows.
@@ -34,7 +35,8 @@ pub enum End {
     /// A server said that it has expired.
     #[error("the session has expired; connect again")]
     Expired,
-    /// No server answered for 4/3 of the session timeout, or the client may not reconnect. The servers expire it by themselves.
+    /// No server answered for 4/3 of the session timeout, or the client may not reconnect. The
+    /// servers expire it by themselves.
     #[error("the session was given up, because no server answered; connect again")]
     Unreachable,
     /// A server refused the login.

@@ -84,7 +84,8 @@ impl Task {
 
     async fn serve(&mut self, mut link: Link) -> Result<Infallible, Stop> {
         let (session, mut commands) = (&mut self.session, Vec::new());
-        // Traffic only moves the next wake-up back, so the timer is set anew only when it has fired.
+        // Traffic only moves the next wake-up back, so the timer is set anew only when it has
+        // fired.
         let mut timer = pin!(sleep_until(session.wake_at().into()));
         loop {
             session.transmit(now(), &mut link.output);
@@ -152,7 +153,8 @@ impl Dialer {
 
     async fn find(&mut self, greeting: &Greeting, until: Instant) -> Result<Granted, Stop> {
         let mut failure = no_answer();
-        // A silent server must leave time for the others, even behind one name. A slow one gets more at each attempt.
+        // A silent server must leave time for the others, even behind one name. A slow one gets
+        // more at each attempt.
         let has_one_attempt = !self.retries && self.servers.len() == 1;
         let mut time_limit = greeting.timeout / if has_one_attempt { 1 } else { 10 };
         let rounds = async {

@@ -12,7 +12,8 @@ use crate::session::Command;
 use crate::state::End;
 use crate::watchers::{Event, Notice};
 
-/// A future of the next change, even one that happens between two connections. It fails when the session ends.
+/// A future of the next change, even one that happens between two connections. It fails when the
+/// session ends.
 ///
 /// No server reports a node that was created and deleted between two connections.
 #[derive(Debug)]
@@ -32,7 +33,8 @@ impl Future for Watch {
     }
 }
 
-/// A persistent watch. It keeps its items, without a limit, until they are read. It does not keep the session open.
+/// A persistent watch. It keeps its items, without a limit, until they are read. It does not keep
+/// the session open.
 #[derive(Debug)]
 #[must_use = "dropping a watch removes it"]
 pub struct WatchStream {

@@ -1,4 +1,5 @@
-//! The watches of a session, and the events that each of them sees (docs/reference/protocol.md §2.8).
+//! The watches of a session, and the events that each of them sees (docs/reference/protocol.md
+//! §2.8).
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,8 @@ pub struct Event {
     pub kind: EventType,
     /// The node.
     pub path: String,
-    /// The transaction. `None` if the client was disconnected at the time, or the server is older than 3.9.
+    /// The transaction. `None` if the client was disconnected at the time, or the server is older
+    /// than 3.9.
     pub zxid: Option<Zxid>,
 }
 
@@ -50,7 +52,8 @@ impl Event {
 pub enum Notice {
     /// A node has changed.
     Event(Event),
-    /// The client has reconnected. Servers do not report what a persistent watch has missed, so read the nodes again.
+    /// The client has reconnected. Servers do not report what a persistent watch has missed, so
+    /// read the nodes again.
     Reconnected,
     /// The session is over. This is the last item.
     Ended(End),
@@ -145,8 +148,8 @@ impl Watchers {
         }
     }
 
-    /// Forgets the dropped watches of a path. Once it has no others, returns the request that removes them from the server:
-    /// servers before 3.9 cannot remove a persistent watch alone.
+    /// Forgets the dropped watches of a path. Once it has no others, returns the request that
+    /// removes them from the server: servers before 3.9 cannot remove a persistent watch alone.
     pub(crate) fn prune(&mut self, path: &str) -> Option<Request> {
         let watched = self.0.get_mut(path)?;
         let before = watched.watchers.len();
@@ -162,7 +165,8 @@ impl Watchers {
         })
     }
 
-    /// Returns the requests that register all watches on a new connection, and tells the persistent ones of the gap.
+    /// Returns the requests that register all watches on a new connection, and tells the persistent
+    /// ones of the gap.
     pub(crate) fn renew(&self, seen: Zxid) -> Vec<Request> {
         let (mut requests, mut lists, mut bytes) = (Vec::new(), Lists::default(), 0);
         for (path, watched) in &self.0 {

@@ -1,8 +1,8 @@
 //! The division of a server's memory (docs/reference/memory.md).
 //!
-//! The tree has a fixed limit. All queues and buffers share what the tree leaves at the moment. So they are generous beside a small
-//! tree, and still fit beside a full one. Everything is judged by counted bytes: resident memory lags behind, and would go on
-//! refusing writes after a clean-up.
+//! The tree has a fixed limit. All queues and buffers share what the tree leaves at the moment. So
+//! they are generous beside a small tree, and still fit beside a full one. Everything is judged by
+//! counted bytes: resident memory lags behind, and would go on refusing writes after a clean-up.
 
 use crate::limits;
 
@@ -15,7 +15,8 @@ pub struct Budget {
     pub tree: usize,
     /// What deleted nodes have left, and only new nodes can use.
     pub vacant: usize,
-    /// What no share counts: the kernel's buffers for sockets, and deleted data that snapshots still need.
+    /// What no share counts: the kernel's buffers for sockets, and deleted data that snapshots
+    /// still need.
     pub beside: usize,
 }
 
@@ -56,7 +57,8 @@ impl Share {
         self.row().0
     }
 
-    /// The name, the number of [`PARTS`], and the size beyond which more would gain nothing. The remaining parts are the allocator's.
+    /// The name, the number of [`PARTS`], and the size beyond which more would gain nothing. The
+    /// remaining parts are the allocator's.
     fn row(self) -> (&'static str, usize, usize) {
         match self {
             Self::Clients => ("clients", 10, usize::MAX),
@@ -88,9 +90,11 @@ impl Budget {
         Self::new(total, total)
     }
 
-    /// The size from which the tree may not grow. It is above half of the memory, so every tree fits that a server could hold twice.
+    /// The size from which the tree may not grow. It is above half of the memory, so every tree
+    /// fits that a server could hold twice.
     ///
-    /// Vacant memory lowers the limit instead of adding to the tree, so that each delete still makes room.
+    /// Vacant memory lowers the limit instead of adding to the tree, so that each delete still
+    /// makes room.
     #[must_use]
     pub fn tree_limit(self) -> usize {
         let forgiven = Self::tightest(self.total).slack();
@@ -113,7 +117,8 @@ impl Budget {
         }
     }
 
-    /// The freed memory that the tree may keep without counting it. It comes from the allocator's parts.
+    /// The freed memory that the tree may keep without counting it. It comes from the allocator's
+    /// parts.
     #[must_use]
     pub fn slack(self) -> usize {
         2 * self.part()
@@ -123,7 +128,8 @@ impl Budget {
         // A tree above its limit must not take the buffers with which it can be cleaned up.
         let most = self.tree_share() + RESERVES * reserve(self.tree_share());
         let left = self.usable() - most.min(self.tree.saturating_add(self.vacant));
-        // Nor must sockets take all: the shares that shrink make the server close those that hold the most.
+        // Nor must sockets take all: the shares that shrink make the server close those that hold
+        // the most.
         (left - self.beside.min(left / 4 * 3)) / PARTS
     }
 
@@ -138,11 +144,12 @@ pub fn reserve(tree_limit: usize) -> usize {
     tree_limit / 40
 }
 
-/// The reserves at which a tree ends. Only if sessions or locks take less than one, they may still get that beyond these.
+/// The reserves at which a tree ends. Only if sessions or locks take less than one, they may still
+/// get that beyond these.
 pub const RESERVES: usize = 3;
 
-/// The memory that an allocation takes. The allocator has steps of 16 bytes, from 128 on four sizes for each doubling, and
-/// at last whole pages.
+/// The memory that an allocation takes. The allocator has steps of 16 bytes, from 128 on four sizes
+/// for each doubling, and at last whole pages.
 #[inline]
 pub(crate) fn allocated(bytes: usize) -> usize {
     let below_step = ((1 << ((bytes | 64).ilog2() - 2)) - 1) % PAGE_BYTES;

@@ -1,5 +1,6 @@
-//! The hash function for tables of names that clients choose. Its seed is secret: a client that knew it could choose
-//! colliding names, and each look-up would have to compare with all of them. Also the hash of a session's id that is Apache's password.
+//! The hash function for tables of names that clients choose. Its seed is secret: a client that
+//! knew it could choose colliding names, and each look-up would have to compare with all of them.
+//! Also the hash of a session's id that is Apache's password.
 
 use std::hash::{BuildHasher, Hasher};
 
@@ -39,8 +40,8 @@ impl Seed {
         self.build_hasher().hash(path.as_bytes())
     }
 
-    /// A path and its ancestors with their hashes, from `/` down. Each byte is hashed only once: a path can have
-    /// thousands of parts, and one request can name many such paths.
+    /// A path and its ancestors with their hashes, from `/` down. Each byte is hashed only once: a
+    /// path can have thousands of parts, and one request can name many such paths.
     #[must_use]
     pub(crate) fn of_ancestors(self, path: &str) -> Vec<(&str, u64)> {
         let mut hashed = vec![("/", self.of_path("/"))];
@@ -63,8 +64,8 @@ impl Seed {
 pub(crate) struct NameHash(u64);
 
 impl NameHash {
-    /// Mixes the parent in, with the finalizer of SplitMix64. The name's hash is secret, so a client cannot choose parents below
-    /// which one name collides.
+    /// Mixes the parent in, with the finalizer of SplitMix64. The name's hash is secret, so a
+    /// client cannot choose parents below which one name collides.
     #[inline]
     pub(crate) fn below(self, parent: u32) -> u64 {
         let mut hash = self.0 ^ u64::from(parent);
@@ -74,8 +75,8 @@ impl NameHash {
     }
 }
 
-/// The password of a session without a secret: `java.util.Random(id ^ 0xB3415C00).nextBytes(16)`. Anyone who knows the
-/// id can compute it.
+/// The password of a session without a secret: `java.util.Random(id ^ 0xB3415C00).nextBytes(16)`.
+/// Anyone who knows the id can compute it.
 #[must_use]
 pub fn apaches_password(session: SessionId) -> [u8; 16] {
     const MASK: u64 = (1 << 48) - 1;

@@ -1,6 +1,7 @@
 //! The ZooKeeper protocol as pure state machines: no I/O, no clock, no threads.
 //!
-//! Inputs and effects are values, and time is an argument. So a run repeats exactly, in the server as in the simulator.
+//! Inputs and effects are values, and time is an argument. So a run repeats exactly, in the server
+//! as in the simulator.
 
 #[macro_use]
 #[cfg_attr(not(feature = "mutants"), doc(hidden))]

@@ -1,5 +1,6 @@
-//! Bugs that can be put back on purpose, to prove that the simulator finds them. They exist only with the feature
-//! `mutants`, which the shipped server never has; without it `mutant!` is just `false`.
+//! Bugs that can be put back on purpose, to prove that the simulator finds them. They exist only
+//! with the feature `mutants`, which the shipped server never has; without it `mutant!` is just
+//! `false`.
 //!
 //! Most are real bugs of Apache ZooKeeper, named by their issue number.
 
@@ -48,9 +49,11 @@ mutants! {
     Zk4394,
     /// A commit between NEWLEADER and UPTODATE is forgotten.
     Zk3023,
-    /// A follower acknowledges a proposal before NEWLEADER, and its leader steps down because of that.
+    /// A follower acknowledges a proposal before NEWLEADER, and its leader steps down because of
+    /// that.
     Zk4685,
-    /// Transactions that a follower has not flushed when it loses its leader are still written later.
+    /// Transactions that a follower has not flushed when it loses its leader are still written
+    /// later.
     Zk4712,
     /// After a truncation, the tree keeps transactions that are no longer in the log.
     Zk2845,
@@ -70,8 +73,8 @@ mutants! {
     Zk2355,
     /// After a snapshot, ephemeral nodes have lost their sessions.
     Zk4837,
-    /// A client may reconnect to a server that is behind what the client has seen. Neither that server nor its leader
-    /// checks.
+    /// A client may reconnect to a server that is behind what the client has seen. Neither that
+    /// server nor its leader checks.
     NoLastZxidSeen,
     /// A follower acknowledges proposals that are not on its disk.
     AckBeforeFsync,
@@ -91,7 +94,8 @@ mutants! {
     NoTruncation,
     /// A watch fires after the reply that shows the change.
     WatchAfterReply,
-    /// Reads between two writes of a session keep their place among the replies, but already show the second write.
+    /// Reads between two writes of a session keep their place among the replies, but already show
+    /// the second write.
     ReadsAfterNextWrite,
     /// A client that reconnects is not told what its watches missed.
     MissedWatches,
@@ -113,9 +117,11 @@ mutants! {
     OldWords,
     /// The promises of a quorum of the old configuration alone are enough to start an epoch.
     EpochOldQuorum,
-    /// A proposed configuration stays though a leader's history that lacks it has replaced everything.
+    /// A proposed configuration stays though a leader's history that lacks it has replaced
+    /// everything.
     VoidReconfig,
-    /// The check for a quorum of the new configuration counts observers, which acknowledge nothing yet.
+    /// The check for a quorum of the new configuration counts observers, which acknowledge nothing
+    /// yet.
     ObserversCarry,
     /// A session counts as ended when its end is proposed, not when that is committed.
     EndsBeforeCommit,
@@ -137,7 +143,8 @@ mutants! {
     StandbyGetsProposals,
     /// Home takes a site's packets like those of its own servers.
     SitesAreTrusted,
-    /// A leader checks writes against the grants that it has applied, not those that it has proposed.
+    /// A leader checks writes against the grants that it has applied, not those that it has
+    /// proposed.
     GrantsLag,
     /// A restore goes on when a new leader does not know it.
     RestoreOutlivesLeader,
@@ -145,7 +152,8 @@ mutants! {
     SyncAsksNoQuorum,
     /// Any quorum with equal digests makes another server start over.
     AnyMajorityRepairs,
-    /// A server counts against another, though it has copied transactions since their trees were equal.
+    /// A server counts against another, though it has copied transactions since their trees were
+    /// equal.
     CopiesOutvote,
     /// After a restart, a server takes its whole log for first-hand.
     RestartForgetsCopies,
@@ -189,8 +197,8 @@ mutants! {
     AclsLeaveHoles,
     /// A snapshot for a learner is read only as fast as it is sent.
     SnapshotWaitsForLink,
-    /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a proposal before
-    /// NEWLEADER.
+    /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a
+    /// proposal before NEWLEADER.
     EarlyAck,
 }
 
@@ -216,7 +224,8 @@ impl Mutant {
 
 #[cfg(feature = "mutants")]
 thread_local! {
-    /// Every thread begins with the mutant that `BUILT_IN_MUTANT` has named at compile time. That gives a real server a bug.
+    /// Every thread begins with the mutant that `BUILT_IN_MUTANT` has named at compile time. That
+    /// gives a real server a bug.
     static ACTIVE: Cell<Option<Mutant>> = Cell::new(option_env!("BUILT_IN_MUTANT").map(|name| {
         let named = Mutant::ALL.iter().find(|it| format!("{it:?}") == name);
         *named.expect("BUILT_IN_MUTANT names a mutant")

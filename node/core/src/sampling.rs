@@ -1,8 +1,10 @@
-//! A sample of the recent requests, in which the heavy hitters show: clients, paths, parents and operations alike.
+//! A sample of the recent requests, in which the heavy hitters show: clients, paths, parents and
+//! operations alike.
 //!
-//! Each request is picked with a chance of one in `gap`, and then stands for that many. The gap follows the load, so a quiet server
-//! keeps every request, and a busy one about [`PER_SECOND`]. Nothing is added up here. So any number of viewers can share the
-//! samples, and put those of several servers together.
+//! Each request is picked with a chance of one in `gap`, and then stands for that many. The gap
+//! follows the load, so a quiet server keeps every request, and a busy one about [`PER_SECOND`].
+//! Nothing is added up here. So any number of viewers can share the samples, and put those of
+//! several servers together.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -77,7 +79,8 @@ impl Samples {
         kept.path[..start.len()].copy_from_slice(start);
     }
 
-    /// Returns the samples of the last `window_ms`, without any clients. Sampling goes on for another window, and a little longer.
+    /// Returns the samples of the last `window_ms`, without any clients. Sampling goes on for
+    /// another window, and a little longer.
     pub fn look(&mut self, now: Time, window_ms: u64) -> Activity {
         let window_ms = window_ms.min(SAMPLING_WINDOW_MS);
         if self.until.is_none() {
@@ -113,7 +116,8 @@ impl Samples {
     }
 }
 
-/// Picks among the requests of one connection. Steps of the golden ratio spread the picks evenly, and follow no rhythm of a client.
+/// Picks among the requests of one connection. Steps of the golden ratio spread the picks evenly,
+/// and follow no rhythm of a client.
 #[derive(Clone, Copy, Debug)]
 pub struct Picker(u32);
 
@@ -134,7 +138,8 @@ impl Picker {
     }
 }
 
-/// The start of the first path. The operations are named, because the text at this place in others may be a password.
+/// The start of the first path. The operations are named, because the text at this place in others
+/// may be a password.
 fn path(op: OpCode, frame: &[u8]) -> Option<&[u8]> {
     use OpCode::*;
     let at = match op {

@@ -1,4 +1,5 @@
-//! Small requests that meet something large: a long ACL, many watchers, a deep tree. The work must not be the product of both.
+//! Small requests that meet something large: a long ACL, many watchers, a deep tree. The work must
+//! not be the product of both.
 
 mod scale;
 
@@ -465,7 +466,8 @@ fn the_acls_of_deleted_nodes_are_freed() {
     assert!(held < 500_000, "{held}");
 }
 
-/// One transaction can cause 200,000 such checks. A byte that is not UTF-8 becomes three in an identity.
+/// One transaction can cause 200,000 such checks. A byte that is not UTF-8 becomes three in an
+/// identity.
 #[test]
 fn identities_with_a_long_common_beginning_do_not_slow_a_check() {
     let checks = |place: usize| {

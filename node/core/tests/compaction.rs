@@ -10,7 +10,8 @@ use node_core::zxid::{SessionId, Zxid};
 
 const FAMILIES: usize = 6000;
 
-/// A parent and its two children. They are of all kinds, and some have much data or an ACL of their own.
+/// A parent and its two children. They are of all kinds, and some have much data or an ACL of their
+/// own.
 fn family(n: usize) -> [CreateTxn; 3] {
     let id = Id {
         scheme: "digest".into(),

@@ -1,4 +1,5 @@
-//! The clock for bounds on work. The wall clock would also count the time that a busy machine gives to others.
+//! The clock for bounds on work. The wall clock would also count the time that a busy machine gives
+//! to others.
 
 use std::time::Duration;
 

@@ -131,9 +131,9 @@ fn vote_at(peer: &mut Peer, at_ms: u64) -> i64 {
     peer.vote().leader.0
 }
 
-/// Server 3 has just left server 2. If server 2 has left it as well and both clocks agree, both may change their votes
-/// to each other at the same moment, again and again. So server 3 waits a little longer. (Found by the simulator, seed
-/// 16877 at that time.)
+/// Server 3 has just left server 2. If server 2 has left it as well and both clocks agree, both may
+/// change their votes to each other at the same moment, again and again. So server 3 waits a little
+/// longer. (Found by the simulator, seed 16877 at that time.)
 #[test]
 fn who_may_be_voted_for_again_is_given_time_to_come_over() {
     let mut peer = looking(&[1, 2, 3], None);
@@ -152,8 +152,8 @@ fn who_may_be_voted_for_again_is_given_time_to_come_over() {
     assert_eq!(votes, [3, 3, 3, 2]);
 }
 
-/// An Apache leader opens its port some time after it is elected. A proxy in front of it accepts the connection all the
-/// same, and then closes it.
+/// An Apache leader opens its port some time after it is elected. A proxy in front of it accepts
+/// the connection all the same, and then closes it.
 #[test]
 fn a_call_that_ends_at_once_is_tried_again() {
     let mut peer = looking(&[1, 2, 3], None);
@@ -195,8 +195,9 @@ fn who_is_reached_again_is_given_time_to_come_over() {
     assert_eq!(votes, [3, 3, 2]);
 }
 
-/// Server 4 is about to become a voter, but server 1 does not know that. So server 1 votes for itself, though its
-/// history is shorter. Both could elect server 3, but nobody votes for it. (Seed 640.)
+/// Server 4 is about to become a voter, but server 1 does not know that. So server 1 votes for
+/// itself, though its history is shorter. Both could elect server 3, but nobody votes for it. (Seed
+/// 640.)
 #[test]
 fn where_the_best_candidate_is_not_known_to_all_another_offers_itself() {
     let mut peer = looking(&[1, 2, 3], Some(&[1, 2, 3, 4]));
@@ -208,8 +209,8 @@ fn where_the_best_candidate_is_not_known_to_all_another_offers_itself() {
     assert_eq!([550, 551].map(|at| vote_at(&mut peer, at)), [4, 3]);
 }
 
-/// Server 4 has replaced server 1 while server 3 was down, and now server 2 is gone. Only server 4 can tell server 3 that the two
-/// are a quorum.
+/// Server 4 has replaced server 1 while server 3 was down, and now server 2 is gone. Only server 4
+/// can tell server 3 that the two are a quorum.
 #[test]
 fn a_voter_that_missed_a_reconfiguration_hears_of_it_from_the_new_voter() {
     let mut peer = looking(&[1, 2, 3], None);

@@ -1,4 +1,5 @@
-//! A peer against the first packets of other releases. `golden/releases.txt` has them, recorded between their own servers.
+//! A peer against the first packets of other releases. `golden/releases.txt` has them, recorded
+//! between their own servers.
 
 use bytes::{Buf, BytesMut};
 use node_core::member::Event;
@@ -30,7 +31,8 @@ fn encoded(packet: &Packet) -> BytesMut {
     bytes
 }
 
-/// A new server in the ensemble of the recordings: server 1 is the only voter, and server 2 observes.
+/// A new server in the ensemble of the recordings: server 1 is the only voter, and server 2
+/// observes.
 fn server(id: i64) -> Rig {
     let replica = Replica::new(TreeOptions::default());
     Rig::start(

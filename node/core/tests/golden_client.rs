@@ -1,5 +1,5 @@
-//! Replays conversations recorded from genuine servers: every frame of the client port decodes, and encodes to the same
-//! bytes.
+//! Replays conversations recorded from genuine servers: every frame of the client port decodes, and
+//! encodes to the same bytes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -75,7 +75,8 @@ fn recorded_conversations_encode_to_the_same_bytes() {
     let mut checked = 0;
     for path in golden_files() {
         let name = path.file_name().unwrap().to_str().unwrap().to_owned();
-        // Four-letter words are not framed, and the raw conversations contain requests that cannot be decoded.
+        // Four-letter words are not framed, and the raw conversations contain requests that cannot
+        // be decoded.
         if name.contains("4lw") || name.contains("raw") {
             continue;
         }

@@ -1,5 +1,5 @@
-//! Replays conversations recorded from genuine servers: every message of the quorum and the election port decodes, and
-//! encodes to the same bytes.
+//! Replays conversations recorded from genuine servers: every message of the quorum and the
+//! election port decodes, and encodes to the same bytes.
 
 use std::path::Path;
 
@@ -13,7 +13,8 @@ pub(crate) fn hex(text: &str) -> Bytes {
     (0..text.len()).step_by(2).map(digit).collect()
 }
 
-/// Calls `check` with the label and the bytes of each recorded message in a folder. Returns the number of messages.
+/// Calls `check` with the label and the bytes of each recorded message in a folder. Returns the
+/// number of messages.
 fn for_each_message(folder: &str, mut check: impl FnMut(&str, BytesMut)) -> usize {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/golden")

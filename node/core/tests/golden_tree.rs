@@ -1,4 +1,5 @@
-//! Loads snapshots and replays logs of genuine servers: the result is the tree that those servers showed.
+//! Loads snapshots and replays logs of genuine servers: the result is the tree that those servers
+//! showed.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +47,8 @@ fn log(name: &str) -> Vec<TxnEntry> {
     entries
 }
 
-/// Loads a snapshot in pieces of `piece` bytes. Its zxid comes from its name. Returns its digest too, if it has one.
+/// Loads a snapshot in pieces of `piece` bytes. Its zxid comes from its name. Returns its digest
+/// too, if it has one.
 fn snapshot(name: &str, piece: usize) -> (Replica, Option<(Zxid, i64)>) {
     let bytes = golden(name);
     let mut reader = ImageReader::new(OPTIONS);

@@ -1,5 +1,5 @@
-//! A leader that hands over while one of Apache's learners forwards requests. Such a learner passes the answer to a sync on to
-//! its client, even if an earlier write has no answer yet.
+//! A leader that hands over while one of Apache's learners forwards requests. Such a learner passes
+//! the answer to a sync on to its client, even if an earlier write has no answer yet.
 
 use bytes::BytesMut;
 use node_core::peer::effect::Input;

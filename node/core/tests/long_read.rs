@@ -1,4 +1,5 @@
-//! A reply in pieces equals the one that a single step gives at its beginning, whatever changes in between.
+//! A reply in pieces equals the one that a single step gives at its beginning, whatever changes in
+//! between.
 
 use bytes::BytesMut;
 use node_core::limits::Limit;
@@ -59,7 +60,8 @@ fn requests() -> [Request; 3] {
     ]
 }
 
-/// Compares replies and watches, with a `change` before each piece. Returns the limit that was reached.
+/// Compares replies and watches, with a `change` before each piece. Returns the limit that was
+/// reached.
 fn compare(request: &Request, room: usize, mut change: impl FnMut(&mut Replica)) -> Option<Limit> {
     let (mut replica, caller) = (wide(), caller(room));
     let (mut expected, mut expected_watches) = (BytesMut::new(), WatchTable::new());

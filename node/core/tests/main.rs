@@ -1,4 +1,5 @@
-//! The core's tests without the simulator. They are one program, because each program is linked and run by itself.
+//! The core's tests without the simulator. They are one program, because each program is linked and
+//! run by itself.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 

@@ -1,6 +1,6 @@
-//! Large numbers of everything. Even if thousands of sessions end in one tick of the leader, that must not take longer
-//! than its followers wait. No request may become a transaction that is too large for them. Proposals that are not yet
-//! applied count as if they were.
+//! Large numbers of everything. Even if thousands of sessions end in one tick of the leader, that
+//! must not take longer than its followers wait. No request may become a transaction that is too
+//! large for them. Proposals that are not yet applied count as if they were.
 
 mod acls;
 
@@ -334,8 +334,8 @@ fn a_container_that_is_not_applied_yet_does_not_go_with_a_session_whatever_its_f
     );
 }
 
-/// A client with many identities asks for the same node again and again, and many others are in that node's ACL before
-/// it. Meanwhile the leader, or the server that reads, can do nothing else.
+/// A client with many identities asks for the same node again and again, and many others are in
+/// that node's ACL before it. Meanwhile the leader, or the server that reads, can do nothing else.
 #[test]
 fn one_request_that_needs_very_many_checks_is_answered_soon() {
     const TIMES: usize = 20_000;
@@ -501,8 +501,9 @@ fn very_many_children_come_and_go_below_a_node_with_much_data() {
     assert!(took < Duration::from_secs(1), "{took:?}");
 }
 
-/// A recursive watch at the root gets every event, however deep. Finding it must not take longer with every level: one
-/// request can change a node a hundred times, and every server does that under a lock that all others wait for.
+/// A recursive watch at the root gets every event, however deep. Finding it must not take longer
+/// with every level: one request can change a node a hundred times, and every server does that
+/// under a lock that all others wait for.
 #[test]
 fn changes_far_below_a_watch_are_told_soon() {
     const DEPTH: usize = 4_000;

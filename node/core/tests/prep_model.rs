@@ -1,5 +1,6 @@
-//! A leader's answers do not depend on how many of its proposals it has applied. Two leaders get the same requests; one
-//! applies each at once, the other late. Their proposals must be the same, and must not fail.
+//! A leader's answers do not depend on how many of its proposals it has applied. Two leaders get
+//! the same requests; one applies each at once, the other late. Their proposals must be the same,
+//! and must not fail.
 
 mod restore_scope;
 mod tenants;

@@ -1,5 +1,5 @@
-//! Checks the examples in docs/reference/protocol.md: each one decodes, encodes to the same bytes, and occurs in the recordings
-//! of genuine servers, unless only our own servers send it.
+//! Checks the examples in docs/reference/protocol.md: each one decodes, encodes to the same bytes,
+//! and occurs in the recordings of genuine servers, unless only our own servers send it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,7 +24,8 @@ struct Example {
     bytes: Bytes,
 }
 
-/// Parses the bytes of a line: hexadecimal numbers, text in quotes, `00 × 16`. After two spaces comes a comment.
+/// Parses the bytes of a line: hexadecimal numbers, text in quotes, `00 × 16`. After two spaces
+/// comes a comment.
 fn line_bytes(line: &str, out: &mut Vec<u8>) {
     let mut rest = line.split("  ").next().unwrap().trim();
     while !rest.is_empty() {

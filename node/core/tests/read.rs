@@ -1,4 +1,5 @@
-//! Tests reads: their answers, their refusals, and that the fast path answers the same as the general one.
+//! Tests reads: their answers, their refusals, and that the fast path answers the same as the
+//! general one.
 
 mod click_house;
 mod confinement;

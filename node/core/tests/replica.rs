@@ -1,4 +1,5 @@
-//! Tests what the tree does besides holding nodes: quotas, expiry, dead sessions, and the configuration's node.
+//! Tests what the tree does besides holding nodes: quotas, expiry, dead sessions, and the
+//! configuration's node.
 
 mod disputes;
 
@@ -219,8 +220,8 @@ fn a_session_takes_its_nodes_with_it() {
     assert_eq!(world.reloaded().0.sessions(), world.0.sessions());
 }
 
-/// Otherwise a client that reconnects with a watch on the children could miss some, and two sequential nodes could get
-/// the same number.
+/// Otherwise a client that reconnects with a watch on the children could miss some, and two
+/// sequential nodes could get the same number.
 #[test]
 fn the_count_of_creations_goes_on_after_its_greatest_number() {
     let mut world = World::new();

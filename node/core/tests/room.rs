@@ -1,7 +1,9 @@
-//! The judge for a full tree: seeded histories of runaways, new leaders and new limits, against the leader's checks.
+//! The judge for a full tree: seeded histories of runaways, new leaders and new limits, against the
+//! leader's checks.
 //!
-//! Every reserve must end, a bystander must get its small nodes, and a refused `multi` must name what does not fit.
-//! `e2e/tests/faults/memory_histories.rs` compares the counted bytes with the real ones.
+//! Every reserve must end, a bystander must get its small nodes, and a refused `multi` must name
+//! what does not fit. `e2e/tests/faults/memory_histories.rs` compares the counted bytes with the
+//! real ones.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::BuildHasher;
@@ -208,7 +210,8 @@ impl World {
         let old = self.nodes.get(n % self.nodes.len().max(1));
         let old = old.map_or("/jobs", |it| it).to_owned();
         let mut lasting = |path: String| {
-            // New sessions that write below many old and unrelated top-level nodes look like many bystanders (docs/reference/memory.md).
+            // New sessions that write below many old and unrelated top-level nodes look like many
+            // bystanders (docs/reference/memory.md).
             if !matches!(runaway, Runaway::NewFolders | Runaway::Unnumbered("/")) {
                 self.nodes.push(path.clone());
             }

@@ -1,4 +1,5 @@
-//! Small transactions that delete much, and snapshots of it. The work of one step must not grow with what clients have stored.
+//! Small transactions that delete much, and snapshots of it. The work of one step must not grow
+//! with what clients have stored.
 
 use std::time::Duration;
 
@@ -45,7 +46,8 @@ fn long_acl(n: usize) -> AclList {
     (1..1_000).chain([1_000 + n]).map(entry).collect()
 }
 
-/// With 6,000 such nodes, the end of one session took three seconds, and cost the ensemble three leaders.
+/// With 6,000 such nodes, the end of one session took three seconds, and cost the ensemble three
+/// leaders.
 #[test]
 fn the_end_of_a_session_frees_long_acls_in_parts() {
     let mut replica = Replica::new(TreeOptions::default());
@@ -61,7 +63,8 @@ fn the_end_of_a_session_frees_long_acls_in_parts() {
     assert_eq!(kept, [125, 50, 0]);
 }
 
-/// The leader's record of pending changes can be the last to have the lists of deleted nodes. The next write freed them all.
+/// The leader's record of pending changes can be the last to have the lists of deleted nodes. The
+/// next write freed them all.
 #[test]
 fn the_overlay_frees_long_acls_in_parts() {
     let mut overlay = Overlay::new(Seed::default());
@@ -167,7 +170,8 @@ fn ended_connections_leave_a_path_together_and_a_repeated_watch_removes_none() {
     assert_eq!(watches.watch_count(), 6_000 + 1);
 }
 
-/// Watches on much watched paths once used up all removals, and those that ended later grew to 535 MB.
+/// Watches on much watched paths once used up all removals, and those that ended later grew to 535
+/// MB.
 #[test]
 fn the_watches_of_ended_connections_never_take_more_memory_than_before() {
     let (mut watches, ids) = (WatchTable::new(), (0..3_100).map(ConnectionId));

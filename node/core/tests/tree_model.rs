@@ -1,5 +1,6 @@
-//! Compares the tree with a naive one. Random histories give the same results and the same nodes. Snapshots are
-//! consistent, however much is written while they are taken. Replaying what is already there changes nothing.
+//! Compares the tree with a naive one. Random histories give the same results and the same nodes.
+//! Snapshots are consistent, however much is written while they are taken. Replaying what is
+//! already there changes nothing.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
-//! A follower's clients when one of Apache's servers leads. Such a leader confirms a session at once, and writes no record
-//! of the move. The simulator has no such leader, so these tests play its part. They also play one of ours, where the order
-//! of its packets matters.
+//! A follower's clients when one of Apache's servers leads. Such a leader confirms a session at
+//! once, and writes no record of the move. The simulator has no such leader, so these tests play
+//! its part. They also play one of ours, where the order of its packets matters.
 
 use std::sync::Arc;
 
@@ -125,7 +125,8 @@ impl Follower {
         self.step(Event::Connect(connection, request));
     }
 
-    /// The leader confirms the session, if it was asked. Returns true if this connection has the session then.
+    /// The leader confirms the session, if it was asked. Returns true if this connection has the
+    /// session then.
     fn confirm(&mut self, id: ConnectionId) -> bool {
         for packet in std::mem::take(&mut self.sent) {
             if matches!(packet, Packet::Revalidate(_)) {
@@ -153,8 +154,9 @@ impl Follower {
     }
 }
 
-/// The client has given up its handshake here, with request 1 behind it. Its request 2 went through another server in epoch
-/// `moved`, which one of Apache's led. Now this server finds the leader of `epoch`.
+/// The client has given up its handshake here, with request 1 behind it. Its request 2 went through
+/// another server in epoch `moved`, which one of Apache's led. Now this server finds the leader of
+/// `epoch`.
 fn stays_given_up(mut follower: Follower, moved: Epoch, make: Make, epoch: Epoch) {
     follower.join(make, epoch);
     follower.commit(Zxid::new(moved, 1), 2);
@@ -162,7 +164,8 @@ fn stays_given_up(mut follower: Follower, moved: Epoch, make: Make, epoch: Epoch
     is_given_up(follower);
 }
 
-/// Checks that the first connection is closed, and that the request behind its handshake does not reach the leader.
+/// Checks that the first connection is closed, and that the request behind its handshake does not
+/// reach the leader.
 fn is_given_up(mut follower: Follower) {
     if follower.confirm(FIRST) {
         follower.write(FIRST, 1);
@@ -218,8 +221,9 @@ fn a_handshake_goes_on_if_every_move_was_recorded() {
     }
 }
 
-/// The client has given up its handshake here, with request 1 behind it, and waits at another server. Both servers begin to
-/// serve at the same time, but the other one is quicker to ask for the session, and passes on request 2.
+/// The client has given up its handshake here, with request 1 behind it, and waits at another
+/// server. Both servers begin to serve at the same time, but the other one is quicker to ask for
+/// the session, and passes on request 2.
 #[test]
 fn a_held_handshake_is_not_accepted_after_a_later_one_has_overtaken_it() {
     let mut called_before = Follower::of(Make::Ours);
@@ -236,8 +240,9 @@ fn a_held_handshake_is_not_accepted_after_a_later_one_has_overtaken_it() {
     }
 }
 
-/// The follower logs its client's write, and loses its link. When it is back, the write is not committed yet, so the leader
-/// wants it truncated. Returns the follower, which waits for its log, and the write.
+/// The follower logs its client's write, and loses its link. When it is back, the write is not
+/// committed yet, so the leader wants it truncated. Returns the follower, which waits for its log,
+/// and the write.
 fn truncating() -> (Follower, TxnEntry) {
     let [to, zxid] = [1, 2].map(|counter| Zxid::new(Epoch(2), counter));
     let mut follower = Follower::of(Make::Ours);
@@ -262,8 +267,8 @@ fn truncating() -> (Follower, TxnEntry) {
     (follower, entry)
 }
 
-/// Pings are answered without a leader, with the zxid of the replica. Some clients name that in their next `setWatches`, so
-/// they would never get the events of what a reload has applied.
+/// Pings are answered without a leader, with the zxid of the replica. Some clients name that in
+/// their next `setWatches`, so they would never get the events of what a reload has applied.
 #[test]
 fn a_held_client_is_not_told_the_zxid_of_a_reloaded_replica() {
     let (follower, _) = truncating();
@@ -282,7 +287,8 @@ fn a_held_client_is_not_told_the_zxid_of_a_reloaded_replica() {
     assert!(is_closed, "its pings are answered from the new replica");
 }
 
-/// The log refuses the truncation, and the replica is loaded with the write. The next leader has the write, too.
+/// The log refuses the truncation, and the replica is loaded with the write. The next leader has
+/// the write, too.
 #[test]
 fn a_write_that_was_applied_by_a_reload_is_not_sent_again() {
     let (mut follower, entry) = truncating();
@@ -299,7 +305,8 @@ fn a_write_that_was_applied_by_a_reload_is_not_sent_again() {
     assert!(work.any(|work| matches!(work, Work::Close(FIRST))));
 }
 
-/// The client numbers its requests from 1 on each connection, like kazoo. Its second connection begins with a read.
+/// The client numbers its requests from 1 on each connection, like kazoo. Its second connection
+/// begins with a read.
 #[test]
 fn the_result_of_an_earlier_connection_is_not_the_answer_to_a_new_request() {
     let (mut follower, second) = (Follower::of(Make::Apache), ConnectionId(2));
@@ -322,8 +329,9 @@ fn the_result_of_an_earlier_connection_is_not_the_answer_to_a_new_request() {
     assert_eq!(follower.member.outstanding(), 0);
 }
 
-/// The client sends a write, a read of the configuration, and a reconfiguration. The leader commits them with server 3, and is
-/// lost. Server 3's vote brings the new configuration. The read is answered together with the write before it.
+/// The client sends a write, a read of the configuration, and a reconfiguration. The leader commits
+/// them with server 3, and is lost. Server 3's vote brings the new configuration. The read is
+/// answered together with the write before it.
 #[test]
 fn a_read_that_has_waited_does_not_see_a_later_reconfiguration() {
     let mut follower = Follower::of(Make::Ours);
@@ -366,7 +374,8 @@ fn a_read_that_has_waited_does_not_see_a_later_reconfiguration() {
     assert_eq!(configs_at_answers(follower), [(1, Zxid::ZERO), (3, zxid)]);
 }
 
-/// The number of each write that is answered, with the version of the configuration that the reads behind it see.
+/// The number of each write that is answered, with the version of the configuration that the reads
+/// behind it see.
 fn configs_at_answers(follower: Follower) -> Vec<(i32, Zxid)> {
     let (mut replica, mut seen) = (follower.replica, Vec::new());
     for work in follower.work {

@@ -1,4 +1,5 @@
-//! Watches take about as much memory as is counted for them. This test measures its process, so it is alone in it.
+//! Watches take about as much memory as is counted for them. This test measures its process, so it
+//! is alone in it.
 
 use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable};
 

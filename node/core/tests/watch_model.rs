@@ -1,5 +1,5 @@
-//! Compares the table of watches with a naive one: whatever is set, removed and fired, the same connections get the
-//! same events.
+//! Compares the table of watches with a naive one: whatever is set, removed and fired, the same
+//! connections get the same events.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -46,7 +46,8 @@ fn log(content: &[u8]) {
     assert!(errors <= 1, "{errors}");
 }
 
-/// A log with valid checksums. Each record takes as many bytes of the data as the byte before them says.
+/// A log with valid checksums. Each record takes as many bytes of the data as the byte before them
+/// says.
 fn with_checksums(data: &[u8]) -> Vec<u8> {
     let mut log = b"ZKLG\0\0\0\x02\0\0\0\0\0\0\0\0".to_vec();
     let mut rest = data;
@@ -86,7 +87,8 @@ impl SnapshotBody for Body {
     }
 }
 
-/// The image comes in pieces, from disk or from a leader. The result must not depend on where it is cut.
+/// The image comes in pieces, from disk or from a leader. The result must not depend on where it is
+/// cut.
 fn image(data: &[u8]) {
     let read = |piece: usize| {
         let mut reader = ImageReader::new(TreeOptions::default());

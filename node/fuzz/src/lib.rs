@@ -1,5 +1,6 @@
-//! Fuzz targets: everything that reads untrusted bytes. Each function here is a target of `cargo fuzz`, and panics if
-//! something is wrong. Inputs that once found a fault are kept in `corpus`, and the ordinary tests run them again.
+//! Fuzz targets: everything that reads untrusted bytes. Each function here is a target of
+//! `cargo fuzz`, and panics if something is wrong. Inputs that once found a fault are kept in
+//! `corpus`, and the ordinary tests run them again.
 
 mod credentials;
 mod files;

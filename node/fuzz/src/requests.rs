@@ -32,8 +32,8 @@ struct Server {
     config: QuorumConfig,
 }
 
-/// Runs requests one after the other. Each begins with three bytes: its length, the client, and the number of the
-/// operation.
+/// Runs requests one after the other. Each begins with three bytes: its length, the client, and the
+/// number of the operation.
 pub fn requests(data: &[u8]) {
     // The same bytes as a handshake.
     let _ = ConnectRequest::decode(Bytes::copy_from_slice(data));

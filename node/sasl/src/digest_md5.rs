@@ -67,7 +67,8 @@ impl<F: Fn(&str) -> Option<Password>> Server<F> {
         };
         let is_right = is_same(&proofs.of_client(), fields.required("response")?);
         match password {
-            // The name is not shown, because it may be a password that was typed into the wrong field.
+            // The name is not shown, because it may be a password that was typed into the wrong
+            // field.
             None => Err("the user is unknown".into()),
             Some(_) if !is_right => Err(Failure(format!("the password of {user:?} is wrong"))),
             // `authzid` asks to act as another user. Nobody may.
@@ -82,7 +83,8 @@ impl<F: Fn(&str) -> Option<Password>> Server<F> {
 impl<F: Fn(&str) -> Option<Password> + Send> Exchange for Server<F> {
     fn step(&mut self, token: &[u8]) -> Result<Step, Failure> {
         match std::mem::replace(&mut self.state, ServerState::Over) {
-            // A first token that is not empty would try to reuse an earlier challenge. It gets a new one.
+            // A first token that is not empty would try to reuse an earlier challenge. It gets a
+            // new one.
             ServerState::New => {
                 self.state = ServerState::Challenged;
                 let (realm, nonce) = (self.service.realm(), &self.nonce);

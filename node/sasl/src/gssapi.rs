@@ -1,5 +1,5 @@
-//! The mechanism GSSAPI (RFC 4752), through the system's library. Once Kerberos has identified both sides, they agree to use no
-//! security layer.
+//! The mechanism GSSAPI (RFC 4752), through the system's library. Once Kerberos has identified both
+//! sides, they agree to use no security layer.
 //!
 //! The library finds the keytabs by the variables `KRB5_KTNAME` and `KRB5_CLIENT_KTNAME`.
 
@@ -34,7 +34,8 @@ impl Keytab {
     }
 
     fn credential(&self, usage: CredUsage) -> Result<Cred, Failure> {
-        // By default it would accept SPNEGO, too, whose tokens cost a tenth of a second without any ticket.
+        // By default it would accept SPNEGO, too, whose tokens cost a tenth of a second without any
+        // ticket.
         let (own, mechanisms) = (name(&self.principal)?, OidSet::singleton(GSS_MECH_KRB5)?);
         Ok(Cred::acquire(Some(&own), None, usage, Some(&mechanisms))?)
     }

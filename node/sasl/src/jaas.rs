@@ -245,7 +245,8 @@ impl Input<'_> {
 
 const KERBEROS: &str = "Krb5LoginModule";
 
-/// Kafka's guides name its `PlainLoginModule` here. Like `DigestLoginModule`, it only holds the options.
+/// Kafka's guides name its `PlainLoginModule` here. Like `DigestLoginModule`, it only holds the
+/// options.
 const KNOWN: [&str; 3] = ["DigestLoginModule", "PlainLoginModule", KERBEROS];
 
 /// Reads what follows a backslash, as Java does. `\101` is an `A`.

@@ -1,4 +1,5 @@
-//! Kerberos principals and keytabs. The exchange itself is in `gssapi`, which only a build with the feature `kerberos` has.
+//! Kerberos principals and keytabs. The exchange itself is in `gssapi`, which only a build with the
+//! feature `kerberos` has.
 
 use std::path::PathBuf;
 
@@ -28,14 +29,15 @@ impl Keytab {
     /// True if this build can use Kerberos.
     pub const IS_SUPPORTED: bool = cfg!(feature = "kerberos");
 
-    /// The identity of a client with this principal. One of another realm than this server's keeps its whole name: `hbase@OTHER`
-    /// must not become `hbase`.
+    /// The identity of a client with this principal. One of another realm than this server's keeps
+    /// its whole name: `hbase@OTHER` must not become `hbase`.
     #[must_use]
     pub fn identity(&self, principal: &str, shortening: Shortening) -> String {
         self.identity_by(&Rules::default(), principal, shortening)
     }
 
-    /// The same with any rules for its first component. A principal that they do not cover keeps its whole name.
+    /// The same with any rules for its first component. A principal that they do not cover keeps
+    /// its whole name.
     #[must_use]
     pub fn identity_by(&self, rules: &Rules, principal: &str, shortening: Shortening) -> String {
         let own_realm = self.principal.rsplit_once('@').map(|(_, realm)| realm);

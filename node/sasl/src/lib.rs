@@ -1,5 +1,6 @@
-//! SASL as ZooKeeper speaks it (docs/reference/protocol.md §10). The two sides do not negotiate a mechanism: each takes it from its section
-//! of a JAAS file. This crate turns tokens into tokens, and knows nothing of how they travel.
+//! SASL as ZooKeeper speaks it (docs/reference/protocol.md §10). The two sides do not negotiate a
+//! mechanism: each takes it from its section of a JAAS file. This crate turns tokens into tokens,
+//! and knows nothing of how they travel.
 
 mod digest_md5;
 #[cfg(feature = "kerberos")]
@@ -52,8 +53,8 @@ pub enum Service {
 
 /// One side of an exchange in progress.
 pub trait Exchange: Send {
-    /// Takes the other side's token. An initiator begins with an empty one. With Kerberos, this reads files and may call the KDC.
-    /// After an error or the last step, every token is an error.
+    /// Takes the other side's token. An initiator begins with an empty one. With Kerberos, this
+    /// reads files and may call the KDC. After an error or the last step, every token is an error.
     fn step(&mut self, token: &[u8]) -> Result<Step, Failure>;
 }
 
@@ -71,7 +72,8 @@ pub enum Step {
     },
 }
 
-/// The reason why an exchange has failed. It is for the log, not for the caller, and holds no secret.
+/// The reason why an exchange has failed. It is for the log, not for the caller, and holds no
+/// secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Failure(pub String);

@@ -1,4 +1,5 @@
-//! The rules of `security.auth_to_local`, which turn a Kerberos principal into a user (docs/reference/security.md).
+//! The rules of `security.auth_to_local`, which turn a Kerberos principal into a user
+//! (docs/reference/security.md).
 
 use regex_lite::{Captures, Regex};
 
@@ -24,7 +25,8 @@ impl Rules {
         Ok(Self(rules))
     }
 
-    /// The user for the realm and the components of a principal, in this order. `None` if no rule fits, or if the result is no plain name.
+    /// The user for the realm and the components of a principal, in this order. `None` if no rule
+    /// fits, or if the result is no plain name.
     pub(crate) fn user(&self, own_realm: Option<&str>, parts: &[&str]) -> Option<String> {
         let user = self.0.iter().find_map(|rule| rule.apply(own_realm, parts));
         user.filter(|user| !user.is_empty() && !user.contains(['/', '@']))

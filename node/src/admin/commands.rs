@@ -1,5 +1,5 @@
-//! The commands of the AdminServer, with Apache's names and keys (docs/reference/protocol.md §8.3). `snapshot`, `restore` and
-//! `shed_connections` check the caller, so the port handles them itself.
+//! The commands of the AdminServer, with Apache's names and keys (docs/reference/protocol.md §8.3).
+//! `snapshot`, `restore` and `shed_connections` check the caller, so the port handles them itself.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -90,7 +90,8 @@ pub(crate) fn answer(shared: &Shared, name: &str, trace_mask: Option<&str>) -> V
     framed(command.names[0], (command.run)(&call))
 }
 
-/// True if the answer gets the status 500. Apache's `monitor` fails without a quorum, and that is how Zabbix's template notices an outage.
+/// True if the answer gets the status 500. Apache's `monitor` fails without a quorum, and that is
+/// how Zabbix's template notices an outage.
 pub(crate) fn is_failure(shared: &Shared, name: &str) -> bool {
     matches!(name, "monitor" | "mntr") && !shared.is_serving()
 }

@@ -94,7 +94,8 @@ pub(crate) fn data_dirs(shared: &Shared) -> [Dir; 2] {
         .map(|dir| Dir::new(shared.files.clone(), dir.join(VERSION_DIR)))
 }
 
-/// Updates the facts about files. This blocks. Files that vanish meanwhile, or cannot be read, count as empty.
+/// Updates the facts about files. This blocks. Files that vanish meanwhile, or cannot be read,
+/// count as empty.
 pub(crate) fn measure_files(shared: &Shared) {
     let size = |path: PathBuf| shared.files.open_read(&path).ok()?.length().ok();
     let sum = |files: &[DataFile]| {
@@ -158,7 +159,8 @@ pub(super) fn monitor(shared: &Shared) -> Monitor {
     (words, numbers)
 }
 
-/// The numbers of Apache 3.4, in its order. They come first, because collectd reads only the beginning of the answer.
+/// The numbers of Apache 3.4, in its order. They come first, because collectd reads only the
+/// beginning of the answer.
 const CLASSIC_KEYS: [&str; 16] = [
     "avg_latency",
     "max_latency",
@@ -186,7 +188,8 @@ fn peer_state(status: &Status) -> String {
     }
 }
 
-/// The environment: clients read the version from it. Apache's lines about Java have no meaning here.
+/// The environment: clients read the version from it. Apache's lines about Java have no meaning
+/// here.
 pub(super) fn environment() -> [(&'static str, String); 6] {
     let system = rustix::system::uname();
     let text = |text: &std::ffi::CStr| text.to_string_lossy().into_owned();
@@ -219,7 +222,8 @@ pub(super) fn connections(shared: &Shared) -> Vec<Arc<Connection>> {
     connections
 }
 
-/// The details of a connection with a session. Times are in milliseconds, and points in time since 1970.
+/// The details of a connection with a session. Times are in milliseconds, and points in time
+/// since 1970.
 pub(super) struct Details {
     pub(super) session: SessionId,
     pub(super) operation: &'static str,
@@ -351,14 +355,15 @@ pub(super) fn ephemerals(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<Stri
     })
 }
 
-/// The line for the short reports of one port. Each port has its own, so that a flood of `mntr` does not keep Prometheus waiting.
+/// The line for the short reports of one port. Each port has its own, so that a flood of `mntr`
+/// does not keep Prometheus waiting.
 pub(crate) type Pace = tokio::sync::Mutex<Option<Instant>>;
 
 /// The longest pause after a report. One that took longer was probably suspended.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
-/// Makes a report that takes about a millisecond. However many callers there are, those of a line get at most a quarter of a
-/// thread, which may be the driver's.
+/// Makes a report that takes about a millisecond. However many callers there are, those of a line
+/// get at most a quarter of a thread, which may be the driver's.
 pub(crate) async fn paced<T>(pace: &Pace, report: impl FnOnce() -> T) -> T {
     let mut next = pace.lock().await;
     if let Some(at) = next.filter(|at| *at > Instant::now()) {
@@ -370,7 +375,8 @@ pub(crate) async fn paced<T>(pace: &Pace, report: impl FnOnce() -> T) -> T {
     report
 }
 
-/// Makes a report that may take long. Such reports take turns, on another thread. `None` if the process ends.
+/// Makes a report that may take long. Such reports take turns, on another thread. `None` if the
+/// process ends.
 pub(crate) async fn long_report<T: Send + 'static>(
     shared: &Arc<Shared>,
     report: impl FnOnce(&Shared) -> T + Send + 'static,

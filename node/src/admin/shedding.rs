@@ -1,4 +1,5 @@
-//! Lets some clients go, so that they connect to other servers. They leave as in a planned stop, but in smaller groups.
+//! Lets some clients go, so that they connect to other servers. They leave as in a planned stop,
+//! but in smaller groups.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +11,8 @@ use crate::clients::outbox::Connection;
 use crate::clients::release;
 use crate::shared::Shared;
 
-/// Begins to release clients, and returns how many. `wanted` gets the number of those that can move.
-/// The oldest connections go first, unless the `newest` are asked for.
+/// Begins to release clients, and returns how many. `wanted` gets the number of those that can
+/// move. The oldest connections go first, unless the `newest` are asked for.
 pub(crate) fn shed(shared: &Shared, newest: bool, wanted: impl FnOnce(usize) -> usize) -> usize {
     let mut chosen = clients(shared);
     let replica = shared.replica.read();
@@ -29,7 +30,8 @@ pub(crate) fn shed(shared: &Shared, newest: bool, wanted: impl FnOnce(usize) -> 
     count
 }
 
-/// The connections with a session, the oldest first. The operator and the shipper log in as the superuser, who is left out.
+/// The connections with a session, the oldest first. The operator and the shipper log in as the
+/// superuser, who is left out.
 pub(super) fn clients(shared: &Shared) -> Vec<Arc<Connection>> {
     let is_super = |it: &Connection| it.ids.lock().iter().any(|id| id.scheme == SUPER);
     let mut all = facts::connections(shared);

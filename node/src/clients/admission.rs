@@ -1,7 +1,8 @@
 //! Limits for the number of connections to the client port.
 //!
-//! When clients have used up their connections, probes must still hear that the server lives, and an administrator
-//! must still get in. So a few more connections are admitted for a short time. Only those of the super user may stay.
+//! When clients have used up their connections, probes must still hear that the server lives, and
+//! an administrator must still get in. So a few more connections are admitted for a short time.
+//! Only those of the super user may stay.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -38,7 +39,8 @@ pub(crate) enum Place {
     Ordinary(IpAddr),
     /// Above the limits, and without a session so far.
     Reserved,
-    /// Above the limits, with a session. These are counted apart, so that clients that retry leave the reserved places to probes.
+    /// Above the limits, with a session. These are counted apart, so that clients that retry leave
+    /// the reserved places to probes.
     Surplus,
 }
 
@@ -87,7 +89,8 @@ impl Admission {
         if ordinary.is_some() {
             return ordinary;
         }
-        // Probes come from this machine. Others must not keep them out, not even with connections that send nothing.
+        // Probes come from this machine. Others must not keep them out, not even with connections
+        // that send nothing.
         let has_room =
             taken.reserved < limits::RESERVED_CONNECTIONS * (1 + u32::from(from.is_loopback()));
         taken.reserved += u32::from(has_room);
@@ -107,8 +110,8 @@ impl Admission {
         })
     }
 
-    /// Exchanges a surplus place for an ordinary one, if there is one by now. A client that reconnects is first
-    /// counted in addition to its own old connection.
+    /// Exchanges a surplus place for an ordinary one, if there is one by now. A client that
+    /// reconnects is first counted in addition to its own old connection.
     pub(crate) fn settle(&self, from: IpAddr) -> Option<Place> {
         let mut taken = self.taken.lock();
         let place = self.ordinary(from, &mut taken)?;

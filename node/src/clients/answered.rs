@@ -1,4 +1,5 @@
-//! The latest answers of a connection, as `cons` shows them. The fields are small, because every connection has them.
+//! The latest answers of a connection, as `cons` shows them. The fields are small, because every
+//! connection has them.
 
 use std::time::Duration;
 

@@ -1,8 +1,9 @@
 //! Lines for the steps of TLS handshakes, so that addresses take turns.
 //!
-//! A step may cost a signature. Only the first in each line go on to the low-priority queue of their thread. So a client waits for a few
-//! steps of each other address, however many handshakes that has begun. An address has a second line for later steps. Otherwise a
-//! crowd behind one proxy would use up the time on first steps, and nobody would finish.
+//! A step may cost a signature. Only the first in each line go on to the low-priority queue of
+//! their thread. So a client waits for a few steps of each other address, however many handshakes
+//! that has begun. An address has a second line for later steps. Otherwise a crowd behind one proxy
+//! would use up the time on first steps, and nobody would finish.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

@@ -1,7 +1,8 @@
 //! A limit for the memory that all clients take up together.
 //!
-//! It counts, for each connection, answers and events that the client has not read, a partly received request,
-//! identities and watches. If they take up too much together, those that hold the most are closed at once.
+//! It counts, for each connection, answers and events that the client has not read, a partly
+//! received request, identities and watches. If they take up too much together, those that hold the
+//! most are closed at once.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
@@ -108,16 +109,19 @@ impl Memory {
         }
     }
 
-    /// Notes how much of one kind a connection holds now. Returns false if all connections hold too much together.
+    /// Notes how much of one kind a connection holds now. Returns false if all connections hold too
+    /// much together.
     pub fn note(&self, connection: &Held, part: Part, bytes: usize) -> bool {
-        // Most answers are small and sent at once. Rounding down saves writes to memory that all threads share.
+        // Most answers are small and sent at once. Rounding down saves writes to memory that all
+        // threads share.
         let bytes = bytes - bytes % limits::UNCOUNTED_BYTES;
         let part = &connection.parts[part as usize];
         if part.load(Ordering::Relaxed) != bytes {
             let before = part.swap(bytes, Ordering::Relaxed);
             let more = bytes.wrapping_sub(before);
             self.held.fetch_add(more, Ordering::Relaxed);
-            // Either this thread sees that the connection was given up, or the thread that gave it up sees its bytes.
+            // Either this thread sees that the connection was given up, or the thread that gave it
+            // up sees its bytes.
             fence(Ordering::SeqCst);
             if connection.is_given_up() {
                 self.forget(connection);
@@ -126,8 +130,9 @@ impl Memory {
         self.held() <= self.limit()
     }
 
-    /// Gives up the connections that hold the most, and returns them; none if the total is below the limit by now. Makes
-    /// [some room](limits::CLIENT_MEMORY_SLACK), so that not every further event needs another look at all connections.
+    /// Gives up the connections that hold the most, and returns them; none if the total is below
+    /// the limit by now. Makes [some room](limits::CLIENT_MEMORY_SLACK), so that not every further
+    /// event needs another look at all connections.
     pub fn give_up<'a, T>(&self, connections: impl Iterator<Item = (&'a Held, T)>) -> Vec<T> {
         let (mut given_up, limit) = (Vec::new(), self.limit());
         if self.held() <= limit {
@@ -173,7 +178,8 @@ mod tests {
         assert_eq!((memory.held(), memory.give_up(all())), (0, vec![]));
     }
 
-    /// With 18,000 connections, one look for each that was closed took half a second in one transaction.
+    /// With 18,000 connections, one look for each that was closed took half a second in one
+    /// transaction.
     #[test]
     fn many_small_connections_are_closed_in_one_look() {
         let memory = Memory::new(3_200 * limits::UNCOUNTED_BYTES);

@@ -1,4 +1,5 @@
-//! A client's connection as the rest of the server sees it: its session, and the frames to send, in order.
+//! A client's connection as the rest of the server sees it: its session, and the frames to send, in
+//! order.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -27,7 +28,8 @@ const FIRST_BYTES: usize = 128;
 pub struct Outbox {
     /// The newest bytes, up to the end of a frame.
     pub bytes: BytesMut,
-    /// Older frames, in pieces. One buffer would be copied whenever it grows, and those of all watchers grow in the same step.
+    /// Older frames, in pieces. One buffer would be copied whenever it grows, and those of all
+    /// watchers grow in the same step.
     older: Option<Box<Pieces>>,
     /// Requests that the driver has not answered yet.
     pub unanswered: Unanswered,
@@ -39,7 +41,8 @@ pub struct Outbox {
     pub(crate) is_released: bool,
     /// True if it closes because too much was waiting.
     pub has_overflowed: bool,
-    /// True once the client has read ClickHouse's feature flags. Nothing else tells that client from others.
+    /// True once the client has read ClickHouse's feature flags. Nothing else tells that client
+    /// from others.
     pub(crate) is_for_click_house: bool,
 }
 
@@ -50,7 +53,8 @@ struct Pieces {
     bytes: usize,
     /// The part of them that other connections have, too.
     shared: usize,
-    /// The part of them up to the end of a long reply. It does not count towards [`limits::OUTBOX_CLOSE_BYTES`].
+    /// The part of them up to the end of a long reply. It does not count towards
+    /// [`limits::OUTBOX_CLOSE_BYTES`].
     requested: usize,
 }
 
@@ -73,7 +77,8 @@ impl Outbox {
         self.older.as_ref().map_or(0, |it| it.bytes - it.shared) + self.bytes.len()
     }
 
-    /// Appends the rest of a frame without copying it, unless it is small enough to go out in one write with its neighbours.
+    /// Appends the rest of a frame without copying it, unless it is small enough to go out in one
+    /// write with its neighbours.
     pub(crate) fn push_shared(&mut self, body: Bytes) {
         if body.len() < limits::SHARED_REPLY_BYTES {
             return self.bytes.extend_from_slice(&body);
@@ -186,7 +191,8 @@ impl Unsent {
         self.bytes.len() + self.shared.as_ref().map_or(0, Bytes::len) - self.sent
     }
 
-    /// The bytes in memory that only this connection has. Sent bytes are freed only when the whole buffer has been sent.
+    /// The bytes in memory that only this connection has. Sent bytes are freed only when the whole
+    /// buffer has been sent.
     #[must_use]
     pub fn held(&self) -> usize {
         self.bytes.len()
@@ -228,8 +234,9 @@ impl Unsent {
         self.shared = None;
     }
 
-    /// Returns the empty buffer to the outbox once everything has been sent. The buffer is warm, and an idle connection
-    /// keeps one instead of two. A large buffer is dropped, because it may not be needed again for long.
+    /// Returns the empty buffer to the outbox once everything has been sent. The buffer is warm,
+    /// and an idle connection keeps one instead of two. A large buffer is dropped, because it may
+    /// not be needed again for long.
     pub fn give_back(&mut self, outbox: &mut Outbox) {
         self.clear();
         if self.bytes.capacity() > limits::OUTBOX_KEPT_BYTES {
@@ -359,8 +366,8 @@ impl Connection {
         (waiting, Some((write, took)))
     }
 
-    /// Appends nothing if the connection is to be closed: a client that does not read loses its connection, and a later
-    /// answer would make it believe that it has seen everything before.
+    /// Appends nothing if the connection is to be closed: a client that does not read loses its
+    /// connection, and a later answer would make it believe that it has seen everything before.
     pub(crate) fn append(&self, outbox: &mut Outbox, fill: impl FnOnce(&mut Outbox)) -> usize {
         if outbox.closing {
             return outbox.held();
@@ -392,7 +399,8 @@ impl Connection {
         self.changed.notify_one();
     }
 
-    /// Lets the client go to another server: takes no more of its requests, answers those that are taken, and then closes.
+    /// Lets the client go to another server: takes no more of its requests, answers those that are
+    /// taken, and then closes.
     pub(crate) fn release(&self) {
         self.outbox.lock().is_released = true;
         self.changed.notify_one();
@@ -423,7 +431,8 @@ fn ip_text(peer: SocketAddr) -> String {
 mod tests {
     use super::*;
 
-    /// Runs one time slice of a connection that reads everything. Returns the capacity that both buffers keep.
+    /// Runs one time slice of a connection that reads everything. Returns the capacity that both
+    /// buffers keep.
     fn kept_after(unsent: &mut Unsent, outbox: &mut Outbox, len: usize) -> usize {
         outbox.bytes.extend_from_slice(&vec![7; len]);
         unsent.take(outbox);

@@ -1,4 +1,5 @@
-//! Lets clients go in small groups, so that the other servers do not get all their handshakes and watches at once.
+//! Lets clients go in small groups, so that the other servers do not get all their handshakes and
+//! watches at once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +11,12 @@ use super::outbox::Connection;
 /// The smallest group of a server that stops. No other server notices this many handshakes.
 pub(crate) const BRISKLY: usize = 10;
 
-/// The smallest group of a server that stays. It has time, and the clients' processes and their DNS may have little to spare.
+/// The smallest group of a server that stays. It has time, and the clients' processes and their DNS
+/// may have little to spare.
 pub(crate) const GENTLY: usize = 1;
 
-/// [Releases](Connection::release) these connections. The last group gets its pause, too, in which it can connect elsewhere.
+/// [Releases](Connection::release) these connections. The last group gets its pause, too, in which
+/// it can connect elsewhere.
 pub(crate) async fn in_groups(connections: Vec<Arc<Connection>>, smallest: usize) {
     let began = Instant::now();
     for (group, until) in schedule(&connections, smallest) {

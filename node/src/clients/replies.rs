@@ -1,9 +1,10 @@
 //! The bodies of large replies, encoded once for all who read the same node.
 //!
-//! When Solr's `state.json` changes, hundreds of watchers read it within a moment. Each gets a header of its own, and all outboxes
-//! point to one body. That counts once towards the clients' memory, for no connection in particular. So a client that stops reading
-//! keeps a body alive without being the one to be closed, and the bodies have only a part of that memory. Beyond it, each reply is a
-//! copy that counts for its connection.
+//! When Solr's `state.json` changes, hundreds of watchers read it within a moment. Each gets a
+//! header of its own, and all outboxes point to one body. That counts once towards the clients'
+//! memory, for no connection in particular. So a client that stops reading keeps a body alive
+//! without being the one to be closed, and the bodies have only a part of that memory. Beyond it,
+//! each reply is a copy that counts for its connection.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -30,7 +31,8 @@ pub struct Replies {
 #[derive(Debug)]
 struct Entry {
     op: OpCode,
-    /// Every change of data or children shows in the stat. The number tells one replica from the one that has replaced it.
+    /// Every change of data or children shows in the stat. The number tells one replica from the
+    /// one that has replaced it.
     version: (u64, Stat),
     body: Bytes,
 }
@@ -43,7 +45,8 @@ struct Body {
 }
 
 impl Replies {
-    /// The body of the reply to a read in this `generation` of the replica. `None` if it is small, or if there is no room for it.
+    /// The body of the reply to a read in this `generation` of the replica. `None` if it is small,
+    /// or if there is no room for it.
     #[inline]
     pub(crate) fn body(
         &self,
@@ -55,7 +58,8 @@ impl Replies {
         self.find_or_encode(memory, (generation(), stat), read)
     }
 
-    /// Forgets all bodies. A node that is still read costs one more encoding, which is cheaper than to track the use of each.
+    /// Forgets all bodies. A node that is still read costs one more encoding, which is cheaper than
+    /// to track the use of each.
     pub(crate) fn clear(&self) {
         let forgotten = std::mem::take(&mut *self.latest.lock());
         drop(forgotten);
@@ -95,7 +99,8 @@ impl Replies {
     }
 
     fn keep(&self, memory: &Memory, bytes: Vec<u8>, path: &str) -> Bytes {
-        // A list of short names is hardly larger than its entry, of which a `Vec` has room for four.
+        // A list of short names is hardly larger than its entry, of which a `Vec` has room for
+        // four.
         let counted = bytes.capacity() + path.len() + 4 * size_of::<Entry>();
         self.alive.fetch_add(counted, Ordering::Relaxed);
         Bytes::from_owner(Body {

@@ -1,4 +1,5 @@
-//! The samples of requests that all clients' tasks share. While nobody looks, a request costs one load of a number.
+//! The samples of requests that all clients' tasks share. While nobody looks, a request costs one
+//! load of a number.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;

@@ -1,7 +1,8 @@
-//! The requests of one connection that wait for the driver, in order: writes, and the reads between them.
+//! The requests of one connection that wait for the driver, in order: writes, and the reads between
+//! them.
 //!
-//! Reads wait for the writes before them, because a client must see what it has written. If they waited in the socket,
-//! later writes would wait behind them.
+//! Reads wait for the writes before them, because a client must see what it has written. If they
+//! waited in the socket, later writes would wait behind them.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -11,7 +12,8 @@ use node_core::limits;
 use node_core::proto::client::OpCode;
 use node_core::replica::cost::Growth;
 
-/// The approximate memory for a write's places in the queues. On the wire it can be as small as 12 bytes.
+/// The approximate memory for a write's places in the queues. On the wire it can be as small as 12
+/// bytes.
 const QUEUED_BYTES: usize = limits::DECODED_PART_BYTES;
 
 /// A write that the driver has not answered yet.
@@ -21,9 +23,11 @@ pub struct Write {
     pub op: OpCode,
     /// The time of its arrival.
     pub since: Instant,
-    /// Its size on the way to the leader, and what decoding and `auth` add there. It counts until the answer.
+    /// Its size on the way to the leader, and what decoding and `auth` add there. It counts until
+    /// the answer.
     pub bytes: usize,
-    /// The frames of the reads that follow it, with their lengths. The driver answers them right after the write.
+    /// The frames of the reads that follow it, with their lengths. The driver answers them right
+    /// after the write.
     pub reads: Vec<u8>,
     /// The room that is reserved for those reads.
     pub reserved: usize,
@@ -37,7 +41,8 @@ pub struct Unanswered {
     bytes: usize,
     /// No write is larger than this.
     largest: usize,
-    /// The answers until `largest` is looked for again. That is once for each turnover of the queue, so it costs a write one step.
+    /// The answers until `largest` is looked for again. That is once for each turnover of the
+    /// queue, so it costs a write one step.
     largest_lasts: usize,
     /// The room that is reserved for reads, including those that the driver is answering.
     reserved: usize,
@@ -94,7 +99,8 @@ impl Unanswered {
         self.reserved += cost;
     }
 
-    /// Takes the oldest write. The reads behind it count until they are [answered](Self::reads_answered).
+    /// Takes the oldest write. The reads behind it count until they are
+    /// [answered](Self::reads_answered).
     pub fn take(&mut self) -> Option<Write> {
         let write = self.writes.pop_front()?;
         self.bytes -= write.bytes;
@@ -156,8 +162,9 @@ impl Outstanding {
         self.forwards.store(forwards, Ordering::Relaxed);
     }
 
-    /// True if one more write may wait. Then counts its size until [`answered`](Self::answered). Some room is reserved for
-    /// connections without a waiting write, so that long pipelines of others do not keep them out.
+    /// True if one more write may wait. Then counts its size until [`answered`](Self::answered).
+    /// Some room is reserved for connections without a waiting write, so that long pipelines of
+    /// others do not keep them out.
     pub fn admit_write(&self, bytes: usize, is_first: bool) -> bool {
         let limit = match is_first {
             true => self.most() + self.scaled(limits::FIRST_WRITES_BYTES),
@@ -166,7 +173,8 @@ impl Outstanding {
         self.admit_if(self.write_bytes.load(Ordering::Relaxed) < limit, bytes)
     }
 
-    /// The same for a first write that is small even when it is decoded. Only other small writes can use up its room.
+    /// The same for a first write that is small even when it is decoded. Only other small writes
+    /// can use up its room.
     pub fn admit_small_write(&self, bytes: usize) -> bool {
         let limit = self.most() + 2 * self.scaled(limits::FIRST_WRITES_BYTES);
         self.admit_if(self.small_bytes.load(Ordering::Relaxed) < limit, bytes)
@@ -192,8 +200,8 @@ impl Outstanding {
         small.into_iter().chain([&self.write_bytes])
     }
 
-    /// True if a read of this cost may wait, so that all of them together need at most `room`. Then counts it until
-    /// [`answered`](Self::answered).
+    /// True if a read of this cost may wait, so that all of them together need at most `room`. Then
+    /// counts it until [`answered`](Self::answered).
     pub fn admit_read(&self, cost: usize, room: usize) -> bool {
         let is_admitted = self.reserved.fetch_add(cost, Ordering::Relaxed) + cost <= room;
         if !is_admitted {

@@ -1,4 +1,5 @@
-//! Log lines about clients and nodes that have reached no limit of this server, but need attention. Each is limited in rate.
+//! Log lines about clients and nodes that have reached no limit of this server, but need attention.
+//! Each is limited in rate.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -20,7 +21,8 @@ pub(crate) struct Warnings {
 }
 
 impl Warnings {
-    /// Reports a client that has `seen` a later transaction than the last one `here`. People search for the words of Apache's line.
+    /// Reports a client that has `seen` a later transaction than the last one `here`. People search
+    /// for the words of Apache's line.
     pub(crate) fn client_is_ahead(&self, client: SocketAddr, seen: Zxid, here: Zxid) {
         if take_turn(&self.ahead) {
             tracing::warn!(%client, "session request refused: the client has seen zxid {seen}, and our last zxid is {here}. It must try another server. If the data was emptied or restored, restart the client");
@@ -42,7 +44,8 @@ impl Warnings {
         }
     }
 
-    /// Checks what a transaction is about to write. Nobody may list a growing queue until it is too late.
+    /// Checks what a transaction is about to write. Nobody may list a growing queue until it is too
+    /// late.
     pub(crate) fn check_write(&self, tree: &DataTree, txn: &Txn) {
         let (path, data) = match txn {
             Txn::Create(create) => {
@@ -101,7 +104,8 @@ fn take_turn(last: &Mutex<Option<Instant>>) -> bool {
     is_due
 }
 
-/// The paths that were logged, each with its time. One busy node must neither fill the log nor hide the others.
+/// The paths that were logged, each with its time. One busy node must neither fill the log nor hide
+/// the others.
 #[derive(Debug, Default)]
 struct RecentPaths(BTreeMap<String, Instant>);
 

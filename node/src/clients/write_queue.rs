@@ -1,6 +1,7 @@
 //! The connections that have no write under way and wait for room for one, in order.
 //!
-//! An answer frees room and wakes its own connection. Without an order, that one would take the room again each time.
+//! An answer frees room and wakes its own connection. Without an order, that one would take the
+//! room again each time.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ impl WriteQueue {
         self.0.lock().front().is_none_or(|first| first.id == id)
     }
 
-    /// Adds a connection. It holds up the others, so it must leave as soon as it waits for anything but room.
+    /// Adds a connection. It holds up the others, so it must leave as soon as it waits for anything
+    /// but room.
     pub(crate) fn join(&self, connection: Arc<Connection>) {
         self.0.lock().push_back(connection);
     }

@@ -1,4 +1,5 @@
-//! The settings for identities: how clients and servers prove who they are, and who may do everything (docs/reference/protocol.md §10).
+//! The settings for identities: how clients and servers prove who they are, and who may do
+//! everything (docs/reference/protocol.md §10).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -38,7 +39,8 @@ pub struct Access {
     pub ensemble_names: Vec<String>,
     /// A client must have an identity of one of these schemes. Empty if it needs none.
     pub required_schemes: Vec<String>,
-    /// Secret from which passwords of sessions are derived; `None` to use the session's id alone, as Apache does.
+    /// Secret from which passwords of sessions are derived; `None` to use the session's id alone,
+    /// as Apache does.
     pub session_secret: Option<Secret>,
     /// The four-letter words that are answered.
     pub four_letter_words: FourLetterWords,
@@ -119,7 +121,8 @@ impl Sasl {
         accepting.into_iter().chain(initiating).collect()
     }
 
-    /// The host in another server's principal. `None` unless its service and realm are those of one of this server's own two.
+    /// The host in another server's principal. `None` unless its service and realm are those of one
+    /// of this server's own two.
     #[must_use]
     pub fn host_of<'a>(&self, principal: &'a str) -> Option<&'a str> {
         let as_learner = match &self.learner {
@@ -135,7 +138,8 @@ impl Sasl {
         own.find_map(|keytab| keytab.host_of(principal))
     }
 
-    /// Fails if a keytab lacks the key of its principal. Needs the [`environment`](Self::environment).
+    /// Fails if a keytab lacks the key of its principal. Needs the
+    /// [`environment`](Self::environment).
     pub fn check_keytabs(&self) -> Result<(), ConfigError> {
         for acceptor in self.clients.iter().chain(&self.servers) {
             if let (Some(keytab), Err(why)) = (acceptor.keytab(), acceptor.begin(Service::Clients))
@@ -163,7 +167,8 @@ pub(super) const SUPER_DIGEST: &str = "DigestAuthenticationProvider.superDigest"
 const JAAS_FILE: &str = "java.security.auth.login.config";
 
 pub(super) fn access(values: &mut Values) -> Access {
-    // An empty value is too short, not absent. It may come from a template whose variable is not set.
+    // An empty value is too short, not absent. It may come from a template whose variable is not
+    // set.
     let line = values
         .line("sessionSecretPath")
         .or(values.line("sessionSecret"));

@@ -1,9 +1,10 @@
-//! The files of dynamic reconfiguration (docs/reference/protocol.md §6.2): the membership moves out of `zoo.cfg` into
-//! `zoo.cfg.dynamic.VERSION`. A configuration that is proposed but not yet committed is kept in
-//! `zoo.cfg.dynamic.next`.
+//! The files of dynamic reconfiguration (docs/reference/protocol.md §6.2): the membership moves out
+//! of `zoo.cfg` into `zoo.cfg.dynamic.VERSION`. A configuration that is proposed but not yet
+//! committed is kept in `zoo.cfg.dynamic.next`.
 //!
-//! With a truncated list, a server would take too few servers for a quorum. Without a list it would serve standalone.
-//! So the first line of `zoo.cfg.dynamic.VERSION`, a comment for other programs, is a checksum of the rest.
+//! With a truncated list, a server would take too few servers for a quorum. Without a list it would
+//! serve standalone. So the first line of `zoo.cfg.dynamic.VERSION`, a comment for other programs,
+//! is a checksum of the rest.
 //!
 //! Every file is replaced atomically. The text of a configuration is that of
 //! [`Membership::text`](super::Membership::text): lines, the last one `version=HEX`.
@@ -34,14 +35,15 @@ pub fn version_of(path: &Path) -> Zxid {
 /// Beginning of the first line of a file that a server has written.
 const SEAL: &str = "# sum=";
 
-/// First line for a file with this list. It is compared as a whole: with another text, existing files would be damaged.
+/// First line for a file with this list. It is compared as a whole: with another text, existing
+/// files would be damaged.
 fn seal(list: &[u8]) -> String {
     let sum = marks::sum(list);
     format!("{SEAL}{sum:016x} (of the lines below: who changes them removes this one)\n")
 }
 
-/// Reads the list of a dynamic file. If its checksum is wrong, the file is damaged. A file that was written by hand
-/// needs no checksum.
+/// Reads the list of a dynamic file. If its checksum is wrong, the file is damaged. A file that was
+/// written by hand needs no checksum.
 pub(super) fn read_list(path: &Path) -> Result<Vec<Entry>, ConfigError> {
     let bytes = encoding::plain(&read_bytes(path)?);
     let lost = |what: &str| {
@@ -80,13 +82,15 @@ pub(super) fn newest(zoo_cfg: &Path) -> Result<Option<PathBuf>, ConfigError> {
     Ok(files.into_iter().max_by_key(|path| version_of(path)))
 }
 
-/// Returns the version of the committed configuration that a server has saved, if a reconfiguration is in flight and
-/// its list has no version; otherwise zero. A server that is being promoted also gets that configuration. Others keep
-/// their list: an observer that was away for a long time may find the voters only through it.
+/// Returns the version of the committed configuration that a server has saved, if a reconfiguration
+/// is in flight and its list has no version; otherwise zero. A server that is being promoted also
+/// gets that configuration. Others keep their list: an observer that was away for a long time may
+/// find the voters only through it.
 ///
-/// No server starts without its own line. So one that is outside the membership gets a new list, in which it observes. But any
-/// configuration with a version would replace that list, even the old one of a former voter. A quorum of that one could then
-/// commit the reconfiguration, while the real voters go on without it.
+/// No server starts without its own line. So one that is outside the membership gets a new list, in
+/// which it observes. But any configuration with a version would replace that list, even the old
+/// one of a former voter. A quorum of that one could then commit the reconfiguration, while the
+/// real voters go on without it.
 pub(crate) fn recall_committed(
     zoo_cfg: &Path,
     peer: &mut PeerConfig,
@@ -119,8 +123,8 @@ pub(crate) fn recall_committed(
     Ok(version)
 }
 
-/// Copies `zoo.cfg` to `zoo.cfg.bak` before the first reconfiguration rewrites it, because that loses its comments.
-/// Called at the start of a server of an ensemble with `reconfigEnabled`.
+/// Copies `zoo.cfg` to `zoo.cfg.bak` before the first reconfiguration rewrites it, because that
+/// loses its comments. Called at the start of a server of an ensemble with `reconfigEnabled`.
 pub fn back_up(zoo_cfg: &Path) -> Result<(), ConfigError> {
     if read_file(zoo_cfg)?
         .iter()
@@ -167,9 +171,10 @@ pub fn remove_next(zoo_cfg: &Path) -> Result<(), ConfigError> {
     }
 }
 
-/// Puts a committed configuration into the files: writes `zoo.cfg.dynamic.VERSION`, rewrites `zoo.cfg` to name it,
-/// and removes the proposed one. `gives_client_port` is true if this server's own line has a client address;
-/// `zoo.cfg` then loses the keys of the client port. Returns the path of the dynamic file.
+/// Puts a committed configuration into the files: writes `zoo.cfg.dynamic.VERSION`, rewrites
+/// `zoo.cfg` to name it, and removes the proposed one. `gives_client_port` is true if this server's
+/// own line has a client address; `zoo.cfg` then loses the keys of the client port. Returns the
+/// path of the dynamic file.
 pub fn activate(
     zoo_cfg: &Path,
     text: &str,
@@ -183,14 +188,16 @@ pub fn activate(
     })
 }
 
-/// Like [`activate`], and adapts the settings to the new line of server `my_id`, which has started with `first_line`.
+/// Like [`activate`], and adapts the settings to the new line of server `my_id`, which has started
+/// with `first_line`.
 pub(crate) fn activate_for(
     zoo_cfg: &Path,
     config: &QuorumConfig,
     my_id: ServerId,
     first_line: Option<&Member>,
 ) -> Result<PathBuf, ConfigError> {
-    // No server starts without its own line, so an observer that has never been listed keeps the list that it was given.
+    // No server starts without its own line, so an observer that has never been listed keeps the
+    // list that it was given.
     let is_unlisted =
         config.member(my_id).is_none() && first_line.is_some_and(|it| it.role == Role::Observer);
     let is_rewritten = |it: &Entry| {
@@ -221,7 +228,8 @@ pub(crate) fn activate_for(
     })
 }
 
-/// Removes the keys of client ports that a reconfiguration has moved. No server starts if they contradict its `line`.
+/// Removes the keys of client ports that a reconfiguration has moved. No server starts if they
+/// contradict its `line`.
 pub(super) fn remove_overruled_ports(settings: &mut Vec<Entry>, line: &Member) {
     for (key, listed) in [
         ("clientPort", &line.client),
@@ -283,7 +291,8 @@ fn rewrite(
     let mut settings = read_file(zoo_cfg)?;
     settings.retain(|entry| !moved(bare_key(entry)));
     adapt(&mut settings);
-    // This line comes first, so that a file that is cut off does not become that of a standalone server.
+    // This line comes first, so that a file that is cut off does not become that of a standalone
+    // server.
     let mut rewritten = line_of("dynamicConfigFile", &dynamic.to_string_lossy());
     for entry in settings {
         rewritten.extend(line_of(&entry.key, &entry.value));

@@ -1,8 +1,10 @@
-//! Undoes what editors add to a text file: byte order marks and UTF-16. All other bytes stay as they are.
+//! Undoes what editors add to a text file: byte order marks and UTF-16. All other bytes stay as
+//! they are.
 
 const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// The content of a file in the encoding of Java's properties: ISO 8859-1, with `\uXXXX` for other characters.
+/// The content of a file in the encoding of Java's properties: ISO 8859-1, with `\uXXXX` for other
+/// characters.
 pub(super) fn plain(bytes: &[u8]) -> Vec<u8> {
     match bytes {
         [0xff, 0xfe, ..] | [1..=127, 0, 1..=127, 0, ..] => from_utf16(bytes, u16::from_le_bytes),
@@ -32,7 +34,8 @@ pub(super) fn first_line(bytes: &[u8]) -> String {
     line.unwrap_or_default().trim_end().to_owned()
 }
 
-/// Makes text from a properties file readable in a message. People write UTF-8, though it is not read as that.
+/// Makes text from a properties file readable in a message. People write UTF-8, though it is not
+/// read as that.
 pub(super) fn as_typed(text: &str) -> String {
     let bytes: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c).ok()).collect();
     let typed = bytes.and_then(|bytes| String::from_utf8(bytes).ok());

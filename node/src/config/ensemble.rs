@@ -1,4 +1,5 @@
-//! The ensemble of a configuration: the server list, wherever it is, and this server's place in it (`myid`).
+//! The ensemble of a configuration: the server list, wherever it is, and this server's place in it
+//! (`myid`).
 
 use std::fs;
 use std::io::ErrorKind;
@@ -22,7 +23,8 @@ pub(super) struct Ensemble {
 
 /// Meaning of the server list.
 pub(super) enum Mode {
-    /// There is no list, or one that does not make an ensemble. Holds the addresses for clients that its line gives.
+    /// There is no list, or one that does not make an ensemble. Holds the addresses for clients
+    /// that its line gives.
     Standalone([Option<HostPort>; 2]),
     /// An ensemble.
     Ensemble(Ensemble),
@@ -121,8 +123,8 @@ fn read_dynamic(zoo_cfg: &Path, values: &Values, file: &Path) -> Result<Vec<Entr
     })
 }
 
-/// The addresses for clients in the only line of a list. Beside `clientPort`, the line can only add the host to that
-/// port, and only if `myid` names it.
+/// The addresses for clients in the only line of a list. Beside `clientPort`, the line can only add
+/// the host to that port, and only if `myid` names it.
 fn lone_clients(values: &Values, list: &Membership, data_dir: &Path) -> [Option<HostPort>; 2] {
     let Some(only) = list.servers.first() else {
         return [None, None];

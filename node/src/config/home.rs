@@ -1,8 +1,9 @@
-//! `serve --home DIR --id N`: keeps a writable copy of `zoo.cfg` for a server that may not write to the given file,
-//! as in a container.
+//! `serve --home DIR --id N`: keeps a writable copy of `zoo.cfg` for a server that may not write to
+//! the given file, as in a container.
 //!
-//! The settings come from the given file at every start. The membership comes from the copy once the server has run,
-//! because reconfigurations are written there. With an older list, servers might take a minority for a quorum.
+//! The settings come from the given file at every start. The membership comes from the copy once
+//! the server has run, because reconfigurations are written there. With an older list, servers
+//! might take a minority for a quorum.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -26,7 +27,8 @@ use crate::storage::{StorageError, lock_dir, marks, replace_file, replace_file_l
 /// Path of the copy below `DIR`.
 const COPY: &str = "conf/zoo.cfg";
 
-/// A home that is ready for use. While this value lives, no other process of this program can use it.
+/// A home that is ready for use. While this value lives, no other process of this program can use
+/// it.
 #[derive(Debug)]
 pub struct Home {
     zoo_cfg: PathBuf,
@@ -34,10 +36,11 @@ pub struct Home {
 }
 
 impl Home {
-    /// Writes `dir/conf/zoo.cfg` from the settings of `zoo_cfg` and the membership that counts. That is the copy's
-    /// own if it lists this server and `zoo_cfg` does not say `peerType=observer`; otherwise it is that of `zoo_cfg`.
-    /// A server that a reconfiguration has removed observes the remaining ones: with the list in `zoo_cfg` it might
-    /// elect itself and serve beside them. `id` is this server's number, if it is known without `myid`.
+    /// Writes `dir/conf/zoo.cfg` from the settings of `zoo_cfg` and the membership that counts.
+    /// That is the copy's own if it lists this server and `zoo_cfg` does not say
+    /// `peerType=observer`; otherwise it is that of `zoo_cfg`. A server that a reconfiguration has
+    /// removed observes the remaining ones: with the list in `zoo_cfg` it might elect itself and
+    /// serve beside them. `id` is this server's number, if it is known without `myid`.
     pub fn prepare(zoo_cfg: &Path, dir: &Path, id: Option<i64>) -> Result<Self, ConfigError> {
         let mut given = read_file(zoo_cfg)?;
         let copy = dir.join(COPY);
@@ -49,7 +52,8 @@ impl Home {
         }
         let lock = lock_dir(conf)?;
         let id = id.or_else(|| written_id(&last(&given, "dataDir").map(PathBuf::from)?));
-        // A standby's list is the source's. No reconfiguration writes it, and a promotion replaces it.
+        // A standby's list is the source's. No reconfiguration writes it, and a promotion replaces
+        // it.
         let has_new_list = match Stage::of(&given) {
             Stage::Following => true,
             Stage::Promoted => Stage::in_file(&copy) == Some(Stage::Following),
@@ -81,7 +85,8 @@ impl Home {
     }
 }
 
-/// Makes the `dataDir` of `zoo_cfg` that of server `id`, by writing `myid`. Refuses the directory of another server.
+/// Makes the `dataDir` of `zoo_cfg` that of server `id`, by writing `myid`. Refuses the directory
+/// of another server.
 pub fn claim(zoo_cfg: &Path, id: i64) -> Result<(), ConfigError> {
     let given = read_file(zoo_cfg)?;
     let Some(data_dir) = last(&given, "dataDir").filter(|dir| !dir.is_empty()) else {
@@ -110,8 +115,8 @@ pub fn claim(zoo_cfg: &Path, id: i64) -> Result<(), ConfigError> {
     Err(ConfigError::Problems(vec![Problem::at(path, None, text)]))
 }
 
-/// Membership lines of the copy, if it lists this server, or if a reconfiguration has removed this server. If one has moved
-/// its client ports, `given` loses their keys.
+/// Membership lines of the copy, if it lists this server, or if a reconfiguration has removed this
+/// server. If one has moved its client ports, `given` loses their keys.
 fn kept(copy: &Path, id: i64, given: &mut Vec<Entry>) -> Result<Option<Vec<Entry>>, ConfigError> {
     let lost = |what: &dyn Display| StorageError::MembershipLost {
         path: copy.to_owned(),
@@ -173,7 +178,8 @@ fn kept(copy: &Path, id: i64, given: &mut Vec<Entry>) -> Result<Option<Vec<Entry
         follow_client_ports(given, line, version);
         return Ok(Some(membership));
     }
-    // No reconfiguration writes a list without a version. It is from a mistake in the given file, corrected by now.
+    // No reconfiguration writes a list without a version. It is from a mistake in the given file,
+    // corrected by now.
     let observer = observer(given, id).filter(|_| version > Zxid::ZERO);
     Ok(observer.map(|observer| {
         list.push(observer);
@@ -181,9 +187,11 @@ fn kept(copy: &Path, id: i64, given: &mut Vec<Entry>) -> Result<Option<Vec<Entry
     }))
 }
 
-/// Lets this server's own line overrule the given client ports, if a reconfiguration has written it.
+/// Lets this server's own line overrule the given client ports, if a reconfiguration has written
+/// it.
 fn follow_client_ports(given: &mut Vec<Entry>, own: &Entry, version: Zxid) {
-    // Reading the configuration reports a wrong line. The first leader gives the list a version, too: the start of its epoch.
+    // Reading the configuration reports a wrong line. The first leader gives the list a version,
+    // too: the start of its epoch.
     if version.counter() != 0
         && let Ok(line) = Member::parse(&own.value)
     {
@@ -239,7 +247,8 @@ fn observer(given: &[Entry], id: i64) -> Option<Entry> {
     })
 }
 
-/// Finds a dynamic file that the server has written beside its copy, even if the directory was moved since.
+/// Finds a dynamic file that the server has written beside its copy, even if the directory was
+/// moved since.
 fn beside(copy: &Path, named: &Path) -> PathBuf {
     let beside = copy.with_file_name(named.file_name().unwrap_or(OsStr::new("")));
     if named.exists() || !beside.exists() {
@@ -279,7 +288,8 @@ fn with_own_membership(given: &[Entry]) -> Result<Vec<u8>, ConfigError> {
     Ok(copy.text)
 }
 
-/// Text of the copy. Every entry keeps its line number of the given file, so that problems name the same line.
+/// Text of the copy. Every entry keeps its line number of the given file, so that problems name the
+/// same line.
 #[derive(Default)]
 struct Copy {
     text: Vec<u8>,
@@ -300,8 +310,8 @@ impl Copy {
         self.lines += 1;
     }
 
-    /// Listens on all addresses by default. If others manage the machine, its own name may not be known yet, or lead
-    /// to an earlier address.
+    /// Listens on all addresses by default. If others manage the machine, its own name may not be
+    /// known yet, or lead to an earlier address.
     fn listen_everywhere(&mut self, given: &[Entry]) {
         if last(given, "quorumListenOnAllIPs").is_none() {
             self.line("quorumListenOnAllIPs", "true");

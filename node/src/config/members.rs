@@ -11,7 +11,8 @@ use super::servers::ServerSpec;
 use super::values::set_again;
 use super::{Membership, Problem, Warning, encoding, rule};
 
-/// Reads the last entry of each key of a list. Returns their problems and warnings, too. The version is zero.
+/// Reads the last entry of each key of a list. Returns their problems and warnings, too. The
+/// version is zero.
 pub(super) fn parse(path: &Path, entries: &[Entry]) -> (Membership, Vec<Problem>, Vec<Warning>) {
     let at = |line, text: String| Problem::at(path, line, text);
     let (mut problems, mut doubts) = (Vec::new(), Vec::new());
@@ -42,7 +43,8 @@ pub(super) fn parse(path: &Path, entries: &[Entry]) -> (Membership, Vec<Problem>
     (list.membership(), problems, warnings.collect())
 }
 
-/// A value as Java sees it: empty fields at the end do not count, and an empty host for clients is this machine.
+/// A value as Java sees it: empty fields at the end do not count, and an empty host for clients is
+/// this machine.
 pub(super) fn tidy(value: &str) -> String {
     let value = value.trim_end_matches([';', ':']);
     value.replace(":;", ";").replace(";:", ";localhost:")

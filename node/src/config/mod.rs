@@ -1,7 +1,9 @@
-//! The configuration of a server: `zoo.cfg`, the files that it names, and `myid`, read once into one [`Config`].
+//! The configuration of a server: `zoo.cfg`, the files that it names, and `myid`, read once into
+//! one [`Config`].
 //!
-//! No other module reads settings. All problems are reported at once, with file and line. Doubtful entries (an
-//! unknown key, or one without a meaning here) only cause a [`Warning`]. The module `rule` draws the line.
+//! No other module reads settings. All problems are reported at once, with file and line. Doubtful
+//! entries (an unknown key, or one without a meaning here) only cause a [`Warning`]. The module
+//! `rule` draws the line.
 
 use std::fmt;
 use std::io;
@@ -240,7 +242,8 @@ pub struct Sessions {
     pub backlog: Option<i32>,
     /// True if the system probes idle connections.
     pub keeps_alive: bool,
-    /// Bytes of memory that all clients together may take up; `None` for a share of the machine's memory.
+    /// Bytes of memory that all clients together may take up; `None` for a share of the machine's
+    /// memory.
     pub client_memory: Option<u64>,
     /// `memoryLimitInMb`, in bytes; `None` for what the system allows.
     pub memory: Option<usize>,
@@ -278,7 +281,8 @@ pub struct Storage {
     pub fsync_warning: Duration,
     /// Duration from which a write logs where its time went.
     pub slow_write: Duration,
-    /// Number of transactions after which a snapshot is taken (at the latest; half of it at the earliest).
+    /// Number of transactions after which a snapshot is taken (at the latest; half of it at the
+    /// earliest).
     pub snap_count: u32,
     /// True if `snapCount` is not set, so that a large tree gets fewer snapshots.
     pub snap_by_size: bool,
@@ -286,7 +290,8 @@ pub struct Storage {
     pub snap_size_limit_bytes: Option<u64>,
     /// Number of committed transactions that are kept in memory.
     pub commit_log_count: u32,
-    /// The most log that a learner gets instead of a snapshot, in thousandths of the snapshot's size.
+    /// The most log that a learner gets instead of a snapshot, in thousandths of the snapshot's
+    /// size.
     pub diff_per_mille: u32,
     /// True if a log without a snapshot is trusted.
     pub trust_empty_snapshot: bool,
@@ -305,8 +310,8 @@ pub struct Storage {
 }
 
 impl Storage {
-    /// The options in force for the log. A start, a DIFF and a backup search a file from its beginning, so files must stay short
-    /// where snapshots are rare.
+    /// The options in force for the log. A start, a DIFF and a backup search a file from its
+    /// beginning, so files must stay short where snapshots are rare.
     #[must_use]
     pub fn log_options(&self) -> LogOptions {
         /// A little less than is preallocated by default.
@@ -372,7 +377,8 @@ pub struct Quorum {
     pub role: Role,
     /// The members, with their groups and weights.
     pub membership: Membership,
-    /// Text of a configuration that was proposed but not known to be committed when the server stopped.
+    /// Text of a configuration that was proposed but not known to be committed when the server
+    /// stopped.
     pub proposed: Option<String>,
     /// `standaloneEnabled`: true if a reconfiguration must leave at least two voters.
     pub standalone_enabled: bool,
@@ -416,7 +422,8 @@ pub struct Membership {
 }
 
 impl Membership {
-    /// Text form: as `/zookeeper/config` shows it, as servers send it to each other, and as `QuorumConfig` parses it.
+    /// Text form: as `/zookeeper/config` shows it, as servers send it to each other, and as
+    /// `QuorumConfig` parses it.
     #[must_use]
     pub fn text(&self) -> String {
         let servers = self
@@ -467,7 +474,8 @@ pub struct Live {
 }
 
 impl Live {
-    /// Reads only these keys from a `zoo.cfg`. A wrong value counts as absent, and is refused at the next start.
+    /// Reads only these keys from a `zoo.cfg`. A wrong value counts as absent, and is refused at
+    /// the next start.
     pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
         let entries = values::read_file(path)?;
         let value = |key| {

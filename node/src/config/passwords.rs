@@ -1,4 +1,5 @@
-//! The superuser's digest and the users of SASL, which follow their files while the server runs. Clients that have logged in stay so.
+//! The superuser's digest and the users of SASL, which follow their files while the server runs.
+//! Clients that have logged in stay so.
 //!
 //! Another hash or mechanism needs a restart. Kerberos reads its keytab for each login.
 

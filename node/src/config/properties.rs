@@ -1,7 +1,8 @@
-//! Parser for Java's properties files (docs/reference/protocol.md §7.1). Keeps the line of every entry.
+//! Parser for Java's properties files (docs/reference/protocol.md §7.1). Keeps the line of every
+//! entry.
 //!
-//! Keys and values are trimmed, as in ZooKeeper. Order and duplicates are kept: the last duplicate wins, but the user
-//! should be told about the others.
+//! Keys and values are trimmed, as in ZooKeeper. Order and duplicates are kept: the last duplicate
+//! wins, but the user should be told about the others.
 
 use super::encoding;
 

@@ -1,7 +1,9 @@
-//! The rule for settings that the table of keys does not allow: where Apache starts, this server starts, and means the same.
+//! The rule for settings that the table of keys does not allow: where Apache starts, this server
+//! starts, and means the same.
 //!
-//! It refuses where Apache does, and where going on would protect less than the file asks for. Even that counts only
-//! if the server uses the key's [`Feature`]. The operator does not use this rule: it holds manifests to the table.
+//! It refuses where Apache does, and where going on would protect less than the file asks for. Even
+//! that counts only if the server uses the key's [`Feature`]. The operator does not use this rule:
+//! it holds manifests to the table.
 
 use zoo::keys::{self, Allowed, Key, Support};
 
@@ -70,7 +72,8 @@ pub(super) fn known(key: &Key, value: &str) -> Verdict {
     }
 }
 
-/// Judges a key that is not in the table. `is_set` tells if the file has a known key. The value may be a secret.
+/// Judges a key that is not in the table. `is_set` tells if the file has a known key. The value may
+/// be a secret.
 pub(super) fn unknown(name: &str, value: &str, is_set: impl Fn(&str) -> bool) -> Verdict {
     let near = keys::nearest(name).and_then(keys::find);
     let meant = near.map(|near| format!("; did you mean {}?", near.name));
@@ -156,7 +159,8 @@ fn stand_in(key: &Key, value: &str) -> Option<&'static str> {
         return None;
     }
     Some(match key.allowed {
-        // Apache opens this port for all but `false`, also for `no`. A port that the file wants closed stays closed here.
+        // Apache opens this port for all but `false`, also for `no`. A port that the file wants
+        // closed stays closed here.
         Allowed::TrueFalse if key.name == "admin.enableServer" && !means_off(value) => "true",
         // Java takes all but `true` for false.
         Allowed::TrueFalse => "false",
@@ -188,8 +192,8 @@ const COMMENT: &str = "# begins a comment only at the start of a line";
 
 const QUOTES: [char; 2] = ['"', '\''];
 
-/// The used keys whose wrong values stop Apache, too (docs/reference/protocol.md §7.2). It reads the others as Java's
-/// system properties, which fall back in silence.
+/// The used keys whose wrong values stop Apache, too (docs/reference/protocol.md §7.2). It reads
+/// the others as Java's system properties, which fall back in silence.
 const PARSED: &[&str] = &[
     "clientPort",
     "secureClientPort",

@@ -43,7 +43,8 @@ impl SiteFiles {
     pub(crate) fn read(dir: &Path) -> Result<Self, String> {
         let bytes = |name| fs::read(dir.join(name)).map_err(|error| wrong(dir, name, error));
         let line = |name| bytes(name).map(|it| encoding::first_line(&it));
-        // This one comes first. If the files are replaced meanwhile, home must not take old ones for new.
+        // This one comes first. If the files are replaced meanwhile, home must not take old ones
+        // for new.
         let edition = match fs::read(dir.join(files::EDITION)) {
             Ok(bytes) => encoding::first_line(&bytes),
             Err(error) if error.kind() == ErrorKind::NotFound => NO_EDITION.into(),

@@ -1,5 +1,5 @@
-//! The settings for TLS: which port takes it, and with which stores (docs/reference/protocol.md §10.1). The stores themselves are read later,
-//! and again whenever they change.
+//! The settings for TLS: which port takes it, and with which stores (docs/reference/protocol.md
+//! §10.1). The stores themselves are read later, and again whenever they change.
 
 use std::path::PathBuf;
 
@@ -267,7 +267,8 @@ fn suites(values: &mut Values, family: &str) -> Option<Vec<String>> {
     supported(values, &format!("{family}ciphersuites"), which, suite)
 }
 
-/// The entries of a list that are supported. The others cause a warning, or an error if none is left.
+/// The entries of a list that are supported. The others cause a warning, or an error if none is
+/// left.
 fn supported<T>(
     values: &mut Values,
     key: &str,

@@ -1,4 +1,5 @@
-//! The values of one `zoo.cfg`, checked against the table of keys. Collects all problems, not just the first.
+//! The values of one `zoo.cfg`, checked against the table of keys. Collects all problems, not just
+//! the first.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -123,7 +124,8 @@ impl Values {
             .extend(entry.map(|entry| (feature, entry, text)));
     }
 
-    /// Turns each refusal into a problem, or into a warning if there is a reason why its feature is unused.
+    /// Turns each refusal into a problem, or into a warning if there is a reason why its feature is
+    /// unused.
     pub(super) fn settle(&mut self, why_unused: impl Fn(Feature) -> Option<&'static str>) {
         for (feature, Entry { line, key, .. }, text) in std::mem::take(&mut self.refusals) {
             match why_unused(feature) {
@@ -202,8 +204,8 @@ impl Values {
         (!value.is_empty()).then_some(value)
     }
 
-    /// Reads the value of a key with `parse`. If it is not allowed, uses the default, so that one wrong value does not
-    /// cause more problems.
+    /// Reads the value of a key with `parse`. If it is not allowed, uses the default, so that one
+    /// wrong value does not cause more problems.
     fn checked<T>(&self, name: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         let written = self.known.get(name).and_then(|entry| parse(&entry.value));
         written.or_else(|| parse(key(name).default))
@@ -219,7 +221,8 @@ impl Values {
         })
     }
 
-    /// A number that the table limits to 32 bits; 0 if there is neither a valid value nor a default.
+    /// A number that the table limits to 32 bits; 0 if there is neither a valid value nor a
+    /// default.
     pub(super) fn count(&self, name: &str) -> u32 {
         self.number(name)
             .and_then(|n| u32::try_from(n).ok())

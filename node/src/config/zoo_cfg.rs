@@ -220,7 +220,8 @@ fn client_policy(values: &Values) -> ClientPolicy {
     }
 }
 
-/// Apache ends a session with one transaction that lists its nodes and may have twice `jute.maxbuffer`. So people raise that key.
+/// Apache ends a session with one transaction that lists its nodes and may have twice
+/// `jute.maxbuffer`. So people raise that key.
 fn ephemeral_bytes(values: &Values) -> usize {
     let bytes = values.count("ephemeralLimitInKb") as usize * 1024;
     match values.line("ephemeralLimitInKb") {
@@ -265,7 +266,8 @@ fn storage(values: &mut Values) -> Storage {
         compression: Compression::named(values.word("snapshot.compression.method")),
         snap_retain_count: values.count("autopurge.snapRetainCount"),
         purge_interval: values.interval("autopurge.purgeInterval"),
-        // Apache keeps all files by default, until the disk is full. Only a written 0 asks for that.
+        // Apache keeps all files by default, until the disk is full. Only a written 0 asks for
+        // that.
         purges_for_room: !values.is_chosen("autopurge.purgeInterval")
             || values.interval("autopurge.purgeInterval").is_some(),
     }
@@ -376,10 +378,12 @@ fn is_all_addresses(host: &str) -> bool {
         .is_ok_and(|address| address.is_unspecified())
 }
 
-/// True if two addresses may be the same once their names are looked up, which is how Apache compares them.
+/// True if two addresses may be the same once their names are looked up, which is how Apache
+/// compares them.
 fn may_be_same(keys: &HostPort, line: &HostPort) -> bool {
     let ips = [keys, line].map(|it| it.host.parse::<std::net::IpAddr>());
-    // The rewritten file keeps only the server line. If that stands for all addresses, a restart would open them.
+    // The rewritten file keeps only the server line. If that stands for all addresses, a restart
+    // would open them.
     let is_wider = is_all_addresses(&line.host);
     keys.port == line.port && !is_wider && !matches!(ips, [Ok(a), Ok(b)] if a != b)
 }
@@ -417,7 +421,8 @@ fn clients(values: &mut Values, mode: &Mode) -> [Option<HostPort>; 2] {
     found
 }
 
-/// The address of the port that `key` names: from this server's own line, or otherwise from the keys.
+/// The address of the port that `key` names: from this server's own line, or otherwise from the
+/// keys.
 fn client(values: &mut Values, key: &str, by_list: Option<HostPort>) -> Option<HostPort> {
     let host_key = format!("{key}Address");
     let line = values.line(key).or(values.line(&host_key));
@@ -431,8 +436,9 @@ fn client(values: &mut Values, key: &str, by_list: Option<HostPort>) -> Option<H
     let all_named = host.as_deref().is_some_and(is_all_addresses);
     let host = host.unwrap_or_else(|| "0.0.0.0".to_owned());
     match (port.map(|port| HostPort { host, port }), by_list) {
-        // As with Apache, "all addresses" include the one in this server's line. A user who writes them explicitly
-        // gets them, because the name in that line need not be known before there are clients.
+        // As with Apache, "all addresses" include the one in this server's line. A user who writes
+        // them explicitly gets them, because the name in that line need not be known before there
+        // are clients.
         (Some(keys), Some(list)) if keys.port == list.port && is_all_addresses(&keys.host) => {
             Some(if all_named { keys } else { list })
         }
@@ -480,8 +486,8 @@ fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
     }
 }
 
-/// `syncLimit` ends every silence. The timeouts that grow with the key must not grow beyond that either, or a hanging disk would
-/// go unnoticed for minutes.
+/// `syncLimit` ends every silence. The timeouts that grow with the key must not grow beyond that
+/// either, or a hanging disk would go unnoticed for minutes.
 fn silence_min_ms(values: &mut Values, sync_limit: u32) -> u32 {
     let wanted = values.count("minSilenceMs");
     let usual = node_core::peer::Timing::default().silence_min_ms as u32;

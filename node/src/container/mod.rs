@@ -1,5 +1,5 @@
-//! `zookeeper-node image`: the work behind the scripts in `node/image`, for the images that stand in for the official one,
-//! Bitnami's and Confluent's.
+//! `zookeeper-node image`: the work behind the scripts in `node/image`, for the images that stand
+//! in for the official one, Bitnami's and Confluent's.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,8 @@ pub fn ask(question: Question, zoo_cfg: &Path) -> anyhow::Result<String> {
     probe::ask(question, &address(zoo_cfg)?, probe::TIMEOUT).map_err(anyhow::Error::msg)
 }
 
-/// Begins to give the root of a new tree to the users in the variables, if that is due. Runs beside the server, as its client.
+/// Begins to give the root of a new tree to the users in the variables, if that is due. Runs beside
+/// the server, as its client.
 pub fn close_root(zoo_cfg: &Path) -> anyhow::Result<()> {
     if let Some(setup) = Setup::of_this_process()?
         && !setup.owners.is_empty()

@@ -1,4 +1,5 @@
-//! The language of Apache's `zkCli.sh`, as far as scripts use it: its lines, and the texts in which it answers.
+//! The language of Apache's `zkCli.sh`, as far as scripts use it: its lines, and the texts in which
+//! it answers.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;

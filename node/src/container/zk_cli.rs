@@ -1,4 +1,5 @@
-//! The images' `zkCli.sh`: one command, or those on standard input. It serves probes and scripts; `zke` is the shell for people.
+//! The images' `zkCli.sh`: one command, or those on standard input. It serves probes and scripts;
+//! `zke` is the shell for people.
 
 use std::io::{self, Write as _};
 use std::time::Duration;
@@ -39,7 +40,8 @@ pub fn zk_cli(arguments: &[String]) -> Result<u8> {
     })
 }
 
-/// Follows the options, and returns the words after them. As with Apache's, it takes a command to fail for lack of a server.
+/// Follows the options, and returns the words after them. As with Apache's, it takes a command to
+/// fail for lack of a server.
 async fn connect<'a>(mut words: &'a [&'a str]) -> Result<(Result<Client, Error>, &'a [&'a str])> {
     let (mut builder, mut servers, mut waits) = (Client::builder(), "localhost:2181", false);
     let mut timeout = Duration::from_secs(30);
@@ -231,7 +233,8 @@ fn reconfig(call: &Call<'_>) -> Result<Request> {
     })
 }
 
-/// The paths of a subtree in Apache's order: all children of a node come before the nodes below them.
+/// The paths of a subtree in Apache's order: all children of a node come before the nodes below
+/// them.
 async fn subtree(client: &Client, root: &str) -> Result<Vec<String>, Error> {
     let (mut all, mut open) = (vec![root.to_owned()], vec![root.to_owned()]);
     while let Some(path) = open.pop() {

@@ -1,4 +1,5 @@
-//! The thread that runs the [`Keeper`] of the notes. It may wait for either disk, so no other work shares it.
+//! The thread that runs the [`Keeper`] of the notes. It may wait for either disk, so no other work
+//! shares it.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
@@ -75,5 +76,6 @@ fn warn(error: &StorageError) {
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Somebody who is emptying a directory gets this long to finish, so that no note comes back meanwhile.
+/// Somebody who is emptying a directory gets this long to finish, so that no note comes back
+/// meanwhile.
 const TIME_TO_EMPTY: Duration = Duration::from_millis(200);

@@ -72,8 +72,9 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
-    /// Returns the zxid of the file, or `None` if the tree was replaced in the meantime. If the snapshot is to replace the whole
-    /// history, the server needs it, so this retries while the disk is full, unless `report_full` returns false.
+    /// Returns the zxid of the file, or `None` if the tree was replaced in the meantime. If the
+    /// snapshot is to replace the whole history, the server needs it, so this retries while the
+    /// disk is full, unless `report_full` returns false.
     fn until_done(
         mut self,
         mut snapshot: ActiveSnapshot,
@@ -93,8 +94,8 @@ impl Job<'_> {
                 report_full(false);
                 return Ok(None);
             };
-            // A replacement always succeeds in the end,
-            // because its server takes no more writes once they have used up the log's share of the memory.
+            // A replacement always succeeds in the end, because its server takes no more writes
+            // once they have used up the log's share of the memory.
             if self.purpose == Purpose::Periodic && self.overtaken == ATTEMPTS {
                 return Err(anyhow!(
                     "nodes change faster than the disk takes them; raise the memory limit"
@@ -104,7 +105,8 @@ impl Job<'_> {
         }
     }
 
-    /// Returns false if the snapshot was given up. The file does not have its final name then, and is removed.
+    /// Returns false if the snapshot was given up. The file does not have its final name then, and
+    /// is removed.
     fn attempt(&self, snapshot: &ActiveSnapshot) -> Result<bool, StorageError> {
         let (zxid, dir, storage) = (
             snapshot.zxid,
@@ -133,7 +135,8 @@ impl Job<'_> {
             if pauses || unflushed >= unflushed_max {
                 file.flush()?;
                 if pauses {
-                    // Clients get the disk, the processor and the tree for three quarters of the time.
+                    // Clients get the disk, the processor and the tree for three quarters of the
+                    // time.
                     std::thread::sleep(limits::SNAPSHOT_PAUSE.min(3 * begun.elapsed()));
                 }
                 (unflushed, begun) = (0, Instant::now());
@@ -170,5 +173,6 @@ fn periodic(result: anyhow::Result<Option<Zxid>>) -> Message {
     Message::Disk(DiskReport::SnapshotEnded(result.is_ok()))
 }
 
-/// Attempts at a periodic snapshot. A mass delete overtakes some, but each finds a smaller tree and more room.
+/// Attempts at a periodic snapshot. A mass delete overtakes some, but each finds a smaller tree and
+/// more room.
 const ATTEMPTS: u32 = 10;

@@ -61,7 +61,8 @@ impl LocalClients {
         }
     }
 
-    /// Closes the connections that wait for nothing, also those without a client's task, such as that of a restore.
+    /// Closes the connections that wait for nothing, also those without a client's task, such as
+    /// that of a restore.
     pub(crate) fn close_answered(&self) {
         for connection in self.shared.connections.lock().values() {
             let has_session = connection.session.load(Ordering::Acquire) != 0;
@@ -73,7 +74,8 @@ impl LocalClients {
         }
     }
 
-    /// Closes the connections of clients for which `waited` is a third of their session timeout, or `unheard` two thirds.
+    /// Closes the connections of clients for which `waited` is a third of their session timeout, or
+    /// `unheard` two thirds.
     pub(crate) fn close_overdue(&self, waited: Duration, unheard: Duration) {
         for connection in self.shared.connections.lock().values() {
             let has_session = connection.session.load(Ordering::Acquire) != 0;
@@ -130,8 +132,8 @@ impl Clients for LocalClients {
         for connection in to.iter().filter_map(|id| connections.get(id)) {
             let waiting = connection.push(|out| out.extend_from_slice(&frame));
             sent += 1;
-            // One transaction can cause thousands of events for each client. The first one wakes its task, and their
-            // memory is counted in steps.
+            // One transaction can cause thousands of events for each client. The first one wakes
+            // its task, and their memory is counted in steps.
             if waiting % limits::UNCOUNTED_BYTES <= frame.len() {
                 grown.push((connection.clone(), waiting));
             }

@@ -1,4 +1,5 @@
-//! Leaves a line in the log for each deletion that no client has asked for: containers, TTL nodes, and the nodes of expired sessions.
+//! Leaves a line in the log for each deletion that no client has asked for: containers, TTL nodes,
+//! and the nodes of expired sessions.
 //!
 //! Every member logs them, because the log of the one that led may be gone when somebody looks.
 
@@ -9,7 +10,8 @@ use node_core::zxid::SessionId;
 
 use crate::metrics::Metrics;
 
-/// The deletions of the transactions that are applied under one lock. They are logged when that is free.
+/// The deletions of the transactions that are applied under one lock. They are logged when that is
+/// free.
 #[derive(Default)]
 pub(super) struct Deletions {
     /// Each with the start of its path.

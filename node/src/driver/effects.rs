@@ -142,7 +142,8 @@ impl Driver {
         }
     }
 
-    /// Waits until a small file is written. If that takes long, the disk is bad. Other work may take long on a good disk.
+    /// Waits until a small file is written. If that takes long, the disk is bad. Other work may
+    /// take long on a good disk.
     async fn save<T: Send + 'static>(
         &mut self,
         act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
@@ -153,8 +154,8 @@ impl Driver {
         done
     }
 
-    /// Runs work on the disk that must be done before anything else happens. While its flushes end in time, the other servers
-    /// hear that this one is alive.
+    /// Runs work on the disk that must be done before anything else happens. While its flushes end
+    /// in time, the other servers hear that this one is alive.
     pub(super) async fn wait_for<T: Send + 'static>(
         &mut self,
         act: impl FnMut() -> anyhow::Result<T> + Send + 'static,

@@ -1,4 +1,5 @@
-//! The driver's last step on the way of [`crate::stopping`]. All clients are released by then, so no more requests come from them.
+//! The driver's last step on the way of [`crate::stopping`]. All clients are released by then, so
+//! no more requests come from them.
 //!
 //! ```text
 //! a leader    answers its own clients ──► hands over ───────────────────────────┐
@@ -25,7 +26,8 @@ use crate::inbox::Message;
 pub(super) struct Ending {
     /// The latest time for the flush to begin.
     pub(super) until: Instant,
-    /// True until a learner has answered another ping. Only that answer tells the leader of the clients' last signs of life.
+    /// True until a learner has answered another ping. Only that answer tells the leader of the
+    /// clients' last signs of life.
     owes_report: bool,
 }
 
@@ -40,7 +42,8 @@ impl Ending {
 
 /// The snapshot before a planned stop. Each state has the task that waits for its end.
 pub(super) enum LastSnapshot {
-    /// One that is under way must end first. It may have begun a minute ago, with a long log behind it by now.
+    /// One that is under way must end first. It may have begun a minute ago, with a long log behind
+    /// it by now.
     Wanted(oneshot::Sender<()>),
     Requested(oneshot::Sender<()>),
 }
@@ -77,8 +80,8 @@ impl Driver {
         self.event(Event::Touched(self.heard())).await
     }
 
-    /// Steps down if this server is to end, and leads. Its own clients are answered first, because a leader that steps down forgets
-    /// what they wait for.
+    /// Steps down if this server is to end, and leads. Its own clients are answered first, because
+    /// a leader that steps down forgets what they wait for.
     pub(super) async fn go_on_ending(&mut self) -> anyhow::Result<()> {
         let Some(Ending { until, .. }) = self.ending else {
             return Ok(());
@@ -116,7 +119,8 @@ impl Driver {
         self.clients.close_all();
         self.audit.iter_mut().for_each(Audit::stopped);
         let disk = self.disk.take();
-        // The disk may hang. Meanwhile the connections on this thread send the last packets and answers, and close.
+        // The disk may hang. Meanwhile the connections on this thread send the last packets and
+        // answers, and close.
         let disk = tokio::task::spawn_blocking(move || disk.map(Disk::stop));
         let until = Instant::now() + LINGER;
         loop {
@@ -129,13 +133,15 @@ impl Driver {
         }
     }
 
-    /// True if the last answers to clients, the last commits of a leader, or lines of the audit log may still be on their way.
+    /// True if the last answers to clients, the last commits of a leader, or lines of the audit log
+    /// may still be on their way.
     fn is_talking(&self) -> bool {
         let is_auditing = self.audit.as_ref().is_some_and(Audit::is_writing);
         !self.shared.connections.lock().is_empty() || self.links.are_closing() || is_auditing
     }
 
-    /// Closes the connections of clients that have come too late, and forgets those to other servers that have ended.
+    /// Closes the connections of clients that have come too late, and forgets those to other
+    /// servers that have ended.
     fn send_away(&mut self, messages: &mut mpsc::UnboundedReceiver<Message>) {
         while let Ok(message) = messages.try_recv() {
             match message {
@@ -150,10 +156,12 @@ impl Driver {
 /// How long a leader waits until its last proposals are committed and the others know that.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The end of that time, in which it accepts no more proposals even if its own clients still wait for answers.
+/// The end of that time, in which it accepts no more proposals even if its own clients still wait
+/// for answers.
 const HANDOVER_TIME: Duration = Duration::from_secs(3);
 
 const LINGER: Duration = Duration::from_millis(limits::LINGER_MS);
 
-/// How long the driver may go on after it was told to end. It ends earlier, unless it waits for a disk that hangs.
+/// How long the driver may go on after it was told to end. It ends earlier, unless it waits for a
+/// disk that hangs.
 pub(crate) const END_TIMEOUT: Duration = STOP_TIMEOUT.saturating_add(LINGER);

@@ -1,8 +1,9 @@
 //! A queue in which sessions get equal shares of the work (weighted fair queueing).
 //!
-//! One client can queue minutes of work for the leader. In the order of arrival, all others would wait that long. Taking turns is
-//! not enough either: behind 60 clients with a huge `multi` each, every small write would wait for seconds. So each item is due when
-//! it would be done if all sessions were served at once, and the one that is due first comes next.
+//! One client can queue minutes of work for the leader. In the order of arrival, all others would
+//! wait that long. Taking turns is not enough either: behind 60 clients with a huge `multi` each,
+//! every small write would wait for seconds. So each item is due when it would be done if all
+//! sessions were served at once, and the one that is due first comes next.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,8 @@ pub(super) struct FairQueue<T> {
     /// The weight of all items.
     weight: u64,
     arrivals: u64,
-    /// The work that a session would have had done by now if it had always been waiting. No item is due earlier.
+    /// The work that a session would have had done by now if it had always been waiting. No item is
+    /// due earlier.
     share: u64,
     /// The place of the last item of each session that has any.
     last: HashMap<SessionId, Place>,
@@ -73,7 +75,8 @@ impl<T> FairQueue<T> {
         self.insert(due, session, weight, item);
     }
 
-    /// Adds a handshake. It uses up no share, because anyone can name any session, and all new clients name the same.
+    /// Adds a handshake. It uses up no share, because anyone can name any session, and all new
+    /// clients name the same.
     pub(super) fn push_handshake(&mut self, session: SessionId, item: T) {
         let due = self.done_at(session).max(self.share + UNIT);
         self.insert(due, session, 1, item);

@@ -1,4 +1,5 @@
-//! The driver's measurements, and the status that it publishes. Latencies between servers are sampled once for a batch, not for each transaction.
+//! The driver's measurements, and the status that it publishes. Latencies between servers are
+//! sampled once for a batch, not for each transaction.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

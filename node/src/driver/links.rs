@@ -64,7 +64,8 @@ impl Links {
         self.open.values().any(|link| link.is_closing())
     }
 
-    /// Returns false if the queue is full. That ends the connection, so that a learner synchronizes again.
+    /// Returns false if the queue is full. That ends the connection, so that a learner synchronizes
+    /// again.
     pub(super) fn send(&mut self, id: LinkId, packet: &Packet) -> bool {
         let Some(link) = self.open.get(&id) else {
             return true;

@@ -1,4 +1,5 @@
-//! Hands out the shares of the [`Budget`] as the tree grows and shrinks, and keeps what waits for the disk within its share.
+//! Hands out the shares of the [`Budget`] as the tree grows and shrinks, and keeps what waits for
+//! the disk within its share.
 
 use std::time::{Duration, Instant};
 
@@ -65,8 +66,8 @@ impl Driver {
         }
     }
 
-    /// False while the transactions that wait for the disk take all of their share. The others can commit without this server,
-    /// so nothing else would stop them from coming.
+    /// False while the transactions that wait for the disk take all of their share. The others can
+    /// commit without this server, so nothing else would stop them from coming.
     pub(super) fn has_room_for_log(&self) -> bool {
         self.unlogged_bytes() <= self.memory.budget.of(Share::Log)
     }
@@ -120,8 +121,9 @@ impl Driver {
         self.replace_outgrown_snapshot();
     }
 
-    /// True if a start would need much more memory than the tree takes now, because it loads what was deleted since the last snapshot.
-    /// The limit may be lowered to fit the tree, and then every start would be killed.
+    /// True if a start would need much more memory than the tree takes now, because it loads what
+    /// was deleted since the last snapshot. The limit may be lowered to fit the tree, and then
+    /// every start would be killed.
     pub(super) fn has_shrunk(&self) -> bool {
         let tree = self.shared.replica.read().memory_bytes();
         self.disk.is_some() && self.memory.peak > tree + tree / 8 + SHRUNK_BYTES

@@ -1,4 +1,5 @@
-//! Keeps the note that this server's tree differs from its leader's. It is only for the alert, so the driver never waits for it.
+//! Keeps the note that this server's tree differs from its leader's. It is only for the alert, so
+//! the driver never waits for it.
 
 use tokio::task::JoinHandle;
 

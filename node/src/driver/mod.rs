@@ -1,7 +1,8 @@
-//! The loop that owns the server. [`Server`] decides; this passes it what happens, and carries out the steps that come
-//! back: sockets, disk, clock.
+//! The loop that owns the server. [`Server`] decides; this passes it what happens, and carries out
+//! the steps that come back: sockets, disk, clock.
 //!
-//! Messages are handled in batches. Packets are sent at the end of each, and then the work on the replica is done.
+//! Messages are handled in batches. Packets are sent at the end of each, and then the work on the
+//! replica is done.
 
 mod apply;
 mod audit;
@@ -90,15 +91,17 @@ pub struct Driver {
     output: Output,
     /// Lets the other tasks of this thread run while there is always another message.
     time_slice: threads::TimeSlice,
-    /// The backlog being timed for [`limits::BACKLOG`]: the work items left, and the time spent so far.
+    /// The backlog being timed for [`limits::BACKLOG`]: the work items left, and the time spent so
+    /// far.
     backlog: (usize, Duration),
-    /// The unanswered writes of closed connections. They still take up memory, here or on the leader.
+    /// The unanswered writes of closed connections. They still take up memory, here or on the
+    /// leader.
     abandoned: Vec<(SessionId, ConnectionId, Vec<Write>)>,
 }
 
 impl Driver {
-    /// Puts the parts together. `started` is the start of the clock that the server's times count from. Fails if the audit log
-    /// cannot be opened.
+    /// Puts the parts together. `started` is the start of the clock that the server's times count
+    /// from. Fails if the audit log cannot be opened.
     pub fn new(
         server: Server,
         shared: Arc<Shared>,
@@ -190,7 +193,8 @@ impl Driver {
     fn deadline(&self) -> Instant {
         let due = self.started + Duration::from_millis(self.server.member().next_deadline().0);
         if self.has_more_to_do() {
-            // Keep an overdue deadline: it fires at once. A timer set to now takes a millisecond, so messages would starve it.
+            // Keep an overdue deadline: it fires at once. A timer set to now takes a millisecond,
+            // so messages would starve it.
             return due.min(Instant::now());
         }
         let due = due.min(Instant::now() + Duration::from_secs(60));
@@ -209,13 +213,15 @@ impl Driver {
             || !self.requests.is_empty() && !self.pacing.has_held_requests()
     }
 
-    /// Handles messages, and then some requests. Returns when the current batch began, which is still to be ended.
+    /// Handles messages, and then some requests. Returns when the current batch began, which is
+    /// still to be ended.
     async fn messages(
         &mut self,
         messages: impl Iterator<Item = Message>,
     ) -> anyhow::Result<Instant> {
         let mut begun = Instant::now();
-        // Each further proposal would only wait in memory, at several times the size of its request.
+        // Each further proposal would only wait in memory, at several times the size of its
+        // request.
         let is_behind = self.leads() && !(self.server.work().is_empty() && self.has_room_for_log());
         for message in messages {
             self.message(message, &mut begun).await?;
@@ -425,7 +431,8 @@ impl Driver {
     async fn end_batch(&mut self, mut begun: Instant) -> anyhow::Result<()> {
         self.watch_the_disk().await?;
         self.shorten_log();
-        // Packets go first, so that other servers do not wait for pings while this one applies a lot.
+        // Packets go first, so that other servers do not wait for pings while this one applies a
+        // lot.
         self.count_logged();
         self.links.wake();
         self.submit(begun);

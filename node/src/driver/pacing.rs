@@ -1,19 +1,20 @@
-//! Lets small batches grow for a moment. Each batch costs every server a flush, and a disk that is asked for too
-//! many of those stalls. This reads no clock.
+//! Lets small batches grow for a moment. Each batch costs every server a flush, and a disk that is
+//! asked for too many of those stalls. This reads no clock.
 
 use std::time::{Duration, Instant};
 
 /// The longest that requests wait for the commit of earlier ones. Timers add up to a millisecond.
 const REQUESTS_WAIT: Duration = Duration::from_millis(1);
 
-/// The longest that an observer keeps transactions from its log. They are committed, and nobody waits for its flush. With few
-/// writes, a flush for each would be most of its work.
+/// The longest that an observer keeps transactions from its log. They are committed, and nobody
+/// waits for its flush. With few writes, a flush for each would be most of its work.
 const OBSERVER_WAIT: Duration = Duration::from_millis(250);
 
 /// So much is worth a flush of its own, and no memory budget counts it before the log has it.
 const OBSERVER_BYTES: usize = 256 * 1024;
 
-/// If a commit takes longer, as across regions or on slow disks, the wait would end before it and only add delay.
+/// If a commit takes longer, as across regions or on slow disks, the wait would end before it and
+/// only add delay.
 const QUICK_COMMIT: Duration = Duration::from_millis(3);
 
 /// So many small requests are worth a flush of their own.
@@ -29,8 +30,8 @@ pub(super) struct Pacing {
 }
 
 impl Pacing {
-    /// True if a leader leaves requests of this `weight` for later. It does so only behind several `uncommitted` proposals, so one
-    /// or two writers never wait.
+    /// True if a leader leaves requests of this `weight` for later. It does so only behind several
+    /// `uncommitted` proposals, so one or two writers never wait.
     pub(super) fn holds_requests(&mut self, now: Instant, weight: u64, uncommitted: usize) -> bool {
         let enough = FULL_BATCH.min(3 * uncommitted as u64);
         let are_few = uncommitted > 1 && (1..enough).contains(&weight);
@@ -38,7 +39,8 @@ impl Pacing {
         holds(&mut self.requests, now, may_wait.then_some(REQUESTS_WAIT))
     }
 
-    /// True if appends of so many `bytes` are left for later. `None` stands for those that may not wait.
+    /// True if appends of so many `bytes` are left for later. `None` stands for those that may not
+    /// wait.
     pub(super) fn holds_appends(&mut self, now: Instant, bytes: Option<usize>) -> bool {
         let may_wait = bytes.is_some_and(|it| (1..OBSERVER_BYTES).contains(&it));
         holds(&mut self.appends, now, may_wait.then_some(OBSERVER_WAIT))

@@ -1,5 +1,5 @@
-//! Disk work that must finish before the driver continues. It is retried while the disk is full. Clients are
-//! disconnected if it takes longer than they would wait.
+//! Disk work that must finish before the driver continues. It is retried while the disk is full.
+//! Clients are disconnected if it takes longer than they would wait.
 
 use std::time::{Duration, Instant};
 
@@ -15,13 +15,15 @@ use node_core::limits;
 /// How often to disconnect clients that have connected in the meantime.
 const DISCONNECT_EVERY: Duration = Duration::from_millis(500);
 
-/// How often to look for clients with short timeouts before that. Their pings are answered, but no leader hears of them.
+/// How often to look for clients with short timeouts before that. Their pings are answered, but no
+/// leader hears of them.
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// Runs `act` on a thread of its own, repeats it while the disk is full, and returns its result. Meanwhile the driver
-/// does nothing else, but the connections go on. If that takes longer than clients wait for a leader, disconnects them,
-/// because other servers may serve them. Serves clients again afterwards if it did before. `heard_at` is the start of
-/// this server's lease. `watchdog` follows only the first attempt, because a full disk is not merely slow.
+/// Runs `act` on a thread of its own, repeats it while the disk is full, and returns its result.
+/// Meanwhile the driver does nothing else, but the connections go on. If that takes longer than
+/// clients wait for a leader, disconnects them, because other servers may serve them. Serves
+/// clients again afterwards if it did before. `heard_at` is the start of this server's lease.
+/// `watchdog` follows only the first attempt, because a full disk is not merely slow.
 pub(crate) async fn until_done<T: Send + 'static>(
     clients: &mut LocalClients,
     heard_at: Instant,

@@ -1,5 +1,5 @@
-//! Replaces this server's tree by its leader's snapshot. The old tree is compared with that, kept on
-//! disk if the two contradict each other, and freed before the new one is built.
+//! Replaces this server's tree by its leader's snapshot. The old tree is compared with that, kept
+//! on disk if the two contradict each other, and freed before the new one is built.
 
 use std::sync::Arc;
 

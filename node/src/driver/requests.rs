@@ -1,7 +1,8 @@
-//! The requests of clients, from this server and from its learners. Sessions get equal shares, and all other messages go first.
+//! The requests of clients, from this server and from its learners. Sessions get equal shares, and
+//! all other messages go first.
 //!
-//! A leader can take minutes to check all queued requests. If the followers' packets waited behind them, it would
-//! commit nothing, and would not see that it still has a quorum.
+//! A leader can take minutes to check all queued requests. If the followers' packets waited behind
+//! them, it would commit nothing, and would not see that it still has a quorum.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -97,8 +98,9 @@ impl Driver {
                 let (session, weight) = (request.session, weight(request.op, &request.body));
                 queue.push_in_order(link, session, weight, Waiting::Forwarded(link, packet));
             }
-            // The answer to a sync names no session, so one that waited for its session's writes would hold up all later syncs.
-            // The learner keeps the answer back until those writes are committed.
+            // The answer to a sync names no session, so one that waited for its session's writes
+            // would hold up all later syncs. The learner keeps the answer back until those writes
+            // are committed.
             Packet::Request(request) if request.op == OpCode::Sync as i32 => {
                 queue.push_without_session(Waiting::Forwarded(link, packet));
             }
@@ -120,7 +122,8 @@ impl Driver {
 
     /// Handles the end of a connection. The server learns of it after the connection's writes.
     pub(super) async fn closed(&mut self, connection: Arc<Connection>) -> anyhow::Result<()> {
-        // Not earlier, because until now this thread may have counted data that it sent to the client.
+        // Not earlier, because until now this thread may have counted data that it sent to the
+        // client.
         self.shared.memory.forget(&connection.held);
         let session = connection.session();
         if session == SessionId(0) {
@@ -163,7 +166,8 @@ impl Driver {
         Ok(())
     }
 
-    /// Passes a run of writes to the server, under one lock. Returns the change that has ended the run, if one has.
+    /// Passes a run of writes to the server, under one lock. Returns the change that has ended the
+    /// run, if one has.
     fn check_writes(&mut self, until: Instant, output: &mut Output) -> Option<Change> {
         let replica = self.shared.replica.read();
         if self.leads() {
@@ -203,7 +207,8 @@ impl Driver {
         else {
             return Ok(());
         };
-        // It may also have left unnoticed. Only in a leader's queue would its next handshake wait behind this one.
+        // It may also have left unnoticed. Only in a leader's queue would its next handshake wait
+        // behind this one.
         let stalled_until = self.requests.stalled_until;
         let has_waited = stalled_until.is_some_and(|until| connection.established < until);
         if has_waited && request.session != SessionId(0) && !self.leads() {

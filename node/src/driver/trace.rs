@@ -4,8 +4,9 @@
 //!   arrived ── queue ──► proposed ── flush ──► flushed ── quorum ──► committed ── apply ──► answered
 //! ```
 //!
-//! Nothing is recorded for a single write. Zxids pass each stage in order, so one mark for a batch is enough, and a write that
-//! turns out to be slow looks its zxid up. All times are by this server's clock.
+//! Nothing is recorded for a single write. Zxids pass each stage in order, so one mark for a batch
+//! is enough, and a write that turns out to be slow looks its zxid up. All times are by this
+//! server's clock.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -83,7 +84,8 @@ impl Trace {
         }
     }
 
-    /// True if the write is to be logged. One stall must not fill the log, and a short one must not hide a long one.
+    /// True if the write is to be logged. One stall must not fill the log, and a short one must not
+    /// hide a long one.
     fn admit(&mut self, write: Late) -> bool {
         let is_due = self.logged.is_none_or(|last| {
             write.answered() >= last.answered() + LOG_EVERY || write.took > 2 * last.took
@@ -94,8 +96,8 @@ impl Trace {
         is_due
     }
 
-    /// The times for queue, flush, quorum and apply. A stage ends with the next at the latest: the others can be a quorum
-    /// before this server has flushed.
+    /// The times for queue, flush, quorum and apply. A stage ends with the next at the latest: the
+    /// others can be a quorum before this server has flushed.
     fn split(&self, state: PeerState, write: Late) -> [Duration; 4] {
         let (arrived, answered) = (write.arrived, write.answered());
         let end = |stage: &Stage, next| {

@@ -1,10 +1,12 @@
 //! Reads a snapshot for a learner from the tree, on a thread of its own.
 //!
-//! The tree keeps a copy of each node that changes before its turn, and gives the snapshot up if those are too many. A slow link would
-//! never get one. So whenever the copies press, the thread reads on, and puts on disk what the link has not asked for yet.
-//! That is hardly more than the copies, and nothing at all while few nodes change.
+//! The tree keeps a copy of each node that changes before its turn, and gives the snapshot up if
+//! those are too many. A slow link would never get one. So whenever the copies press, the thread
+//! reads on, and puts on disk what the link has not asked for yet. That is hardly more than the
+//! copies, and nothing at all while few nodes change.
 //!
-//! One large `multi` can make too many copies at a stroke. So the next snapshot after such a failure goes to disk at once, all of it.
+//! One large `multi` can make too many copies at a stroke. So the next snapshot after such a
+//! failure goes to disk at once, all of it.
 
 use std::io;
 use std::sync::Arc;
@@ -151,5 +153,6 @@ impl Source {
     }
 }
 
-/// Seven eighths of the room for copies must last this long. The driver signals nothing, so that no write pays for a rare event.
+/// Seven eighths of the room for copies must last this long. The driver signals nothing, so that no
+/// write pays for a rare event.
 const LOOK_EVERY: Duration = Duration::from_millis(5);

@@ -1,4 +1,5 @@
-//! Packets whose transactions are read from the log files when their turn comes. So a slow learner costs its leader little memory.
+//! Packets whose transactions are read from the log files when their turn comes. So a slow learner
+//! costs its leader little memory.
 
 use std::io;
 use std::sync::Arc;
@@ -18,8 +19,8 @@ use crate::storage::files::Dir;
 use crate::storage::recovery;
 use crate::storage::shipping::Bookmark;
 
-/// Transactions without a gap, and commits without a gap. A follower gets both in turn, so one run holds both: otherwise the list of runs
-/// would grow with each write.
+/// Transactions without a gap, and commits without a gap. A follower gets both in turn, so one run
+/// holds both: otherwise the list of runs would grow with each write.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Run {
     /// True if the transactions go to an observer.
@@ -54,7 +55,8 @@ impl Span {
 }
 
 impl Run {
-    /// The run of one packet, and the length of that packet. `None` if the log cannot stand in for it.
+    /// The run of one packet, and the length of that packet. `None` if the log cannot stand in for
+    /// it.
     pub(super) fn of(packet: &Packet) -> Option<(Self, usize)> {
         let one = |zxid: Zxid| Span {
             first: zxid.0,
@@ -90,7 +92,8 @@ impl Run {
         self.transactions.first().or(self.commits.first()).is_none()
     }
 
-    /// Takes the next commit, if its proposal has gone out. It may so pass later proposals, as if the quorum had been faster.
+    /// Takes the next commit, if its proposal has gone out. It may so pass later proposals, as if
+    /// the quorum had been faster.
     fn take_commit(&mut self) -> Option<Zxid> {
         let is_proposed = |zxid: &Zxid| self.transactions.first().is_none_or(|next| *zxid < next);
         let zxid = self.commits.first().filter(is_proposed)?;
@@ -150,7 +153,8 @@ impl LogFeed {
         }
         let flushed = (self.flushed)();
         if flushed < zxid {
-            // This happens only just before the learner has caught up, so no signal is worth its cost for each flush.
+            // This happens only just before the learner has caught up, so no signal is worth its
+            // cost for each flush.
             tokio::time::sleep(Duration::from_millis(2)).await;
             return Ok(None);
         }
@@ -174,8 +178,9 @@ impl LogFeed {
 /// The encoded packets of a DIFF, piece by piece.
 pub(crate) type Pieces = mpsc::Receiver<io::Result<BytesMut>>;
 
-/// Begins to read a DIFF from the log. The result is its packets, unless a snapshot is cheaper or reading takes too long.
-/// No snapshot can follow the first packet, so the log is read twice: once to check it, and once while it is sent.
+/// Begins to read a DIFF from the log. The result is its packets, unless a snapshot is cheaper or
+/// reading takes too long. No snapshot can follow the first packet, so the log is read twice: once
+/// to check it, and once while it is sent.
 pub(crate) fn read_diff(
     shared: &Shared,
     diff: LoggedDiff,

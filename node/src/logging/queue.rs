@@ -1,6 +1,7 @@
 //! The lines that wait for the log's reader. Whoever adds one never waits for that reader.
 //!
-//! A full queue drops its oldest lines. The newest tell what the server does now, or why it has ended.
+//! A full queue drops its oldest lines. The newest tell what the server does now, or why it has
+//! ended.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -71,7 +72,8 @@ impl Queue {
         !is_busy(&mut state)
     }
 
-    /// Waits for lines, and writes some. Where lines are missing, it writes the `notice` for their number.
+    /// Waits for lines, and writes some. Where lines are missing, it writes the `notice` for their
+    /// number.
     pub(super) fn write_next(&self, out: &mut impl Write, notice: impl Fn(u64) -> String) {
         let mut state = self.state.lock();
         self.has_lines

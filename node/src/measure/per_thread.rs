@@ -1,11 +1,12 @@
-//! A copy of a value for each of the clients' threads. If they all counted their reads in one, its cache line would go from core to
-//! core with every batch.
+//! A copy of a value for each of the clients' threads. If they all counted their reads in one, its
+//! cache line would go from core to core with every batch.
 
 use std::cell::Cell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The copies; see the module. Threads may have to share one, so each copy must still be safe for that.
+/// The copies; see the module. Threads may have to share one, so each copy must still be safe for
+/// that.
 #[derive(Debug, Default)]
 pub(super) struct PerThread<T> {
     common: T,

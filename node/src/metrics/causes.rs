@@ -23,7 +23,8 @@ pub(crate) struct Drops {
 pub(crate) struct Leaves(Mutex<BTreeMap<LeaveCause, u64>>);
 
 impl Drops {
-    /// Counts one. Returns true if it is news: a learner that is refused calls again several times a second.
+    /// Counts one. Returns true if it is news: a learner that is refused calls again several times
+    /// a second.
     pub(crate) fn add(&self, learner: Option<ServerId>, cause: DropCause, now: Instant) -> bool {
         *self.counts.lock().entry(cause).or_default() += 1;
         let mut recent = self.recent.lock();

@@ -1,12 +1,14 @@
-//! This server's account of leader changes: when, why, and how long writes stood still. Time is an argument.
+//! This server's account of leader changes: when, why, and how long writes stood still. Time is an
+//! argument.
 //!
 //! ```text
 //!   serving ──lost──► looking ──elected──► synchronizing ──serves──► serving
 //!                        ▲──────────────────────┘
 //! ```
 //!
-//! A change is counted when the server serves in another epoch than before. So its first election is none, and neither is its
-//! return to the same leader. A site counts none: it cannot tell a planned one, and home reports them.
+//! A change is counted when the server serves in another epoch than before. So its first election
+//! is none, and neither is its return to the same leader. A site counts none: it cannot tell a
+//! planned one, and home reports them.
 
 use std::time::{Duration, Instant};
 
@@ -108,7 +110,8 @@ impl Leadership {
         }
     }
 
-    /// The server has a leader. It says so when that is elected, and again when it serves. The second call ends the outage.
+    /// The server has a leader. It says so when that is elected, and again when it serves. The
+    /// second call ends the outage.
     pub(crate) fn follows(&mut self, term: (Epoch, ServerId), now: Instant) -> Option<Recovery> {
         let outage = self.outage.as_mut()?;
         let elected = outage.elected.replace(now)?;

@@ -1,7 +1,8 @@
-//! The server's metrics, and their forms as text. [`table`] has a line for each metric; `/metrics`, `mntr` and the table in
-//! docs/reference/metrics.md are made from it.
+//! The server's metrics, and their forms as text. [`table`] has a line for each metric; `/metrics`,
+//! `mntr` and the table in docs/reference/metrics.md are made from it.
 //!
-//! Metrics that Apache has, too, keep Apache's names and units. The names of all others begin with `zookeeper_node_`.
+//! Metrics that Apache has, too, keep Apache's names and units. The names of all others begin with
+//! `zookeeper_node_`.
 
 pub(crate) mod causes;
 pub mod leadership;

@@ -18,7 +18,8 @@ pub(crate) enum Value {
     Spread(Box<Spread>),
 }
 
-/// Anything that a line of the table may yield. `None` and empty lists mean that the metric is absent.
+/// Anything that a line of the table may yield. `None` and empty lists mean that the metric is
+/// absent.
 pub(crate) trait Reading {
     fn series(self, now: Instant) -> Vec<Series>;
 }

@@ -34,7 +34,8 @@ pub struct Metric {
 pub enum Kind {
     /// A number that only grows.
     Counter,
-    /// A counter that never gets `_total` added to its name, because Apache calls it a gauge, or has that ending already. `srst` may reset it, as a restart does.
+    /// A counter that never gets `_total` added to its name, because Apache calls it a gauge, or
+    /// has that ending already. `srst` may reset it, as a restart does.
     BareCounter,
     /// A number that goes up and down.
     Gauge,
@@ -362,7 +363,8 @@ impl Sight<'_> {
         self.now.saturating_duration_since(at).as_millis() as u64
     }
 
-    /// Seconds since 1970. The same moment always gets the same number, even if the system's clock is set.
+    /// Seconds since 1970. The same moment always gets the same number, even if the system's clock
+    /// is set.
     fn timestamp(&self, at: Instant) -> f64 {
         let (started, wall) = self.metrics.started;
         let since = (wall + (at - started)).duration_since(UNIX_EPOCH);

@@ -1,4 +1,5 @@
-//! Sizes that one thread adds up for a batch of requests. To count each by itself would take a good part of its time.
+//! Sizes that one thread adds up for a batch of requests. To count each by itself would take a good
+//! part of its time.
 
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use crate::measure::{PerKey, Totals};
 /// Longer names of namespaces are cut off.
 pub(super) const NAME_BYTES: usize = 48;
 
-/// Sizes by namespace, which is the first name in a path. Neighbours mostly have the same, so only the last one is kept here.
+/// Sizes by namespace, which is the first name in a path. Neighbours mostly have the same, so only
+/// the last one is kept here.
 #[derive(Debug)]
 pub(crate) struct Namespaces {
     name: [u8; NAME_BYTES],

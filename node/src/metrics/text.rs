@@ -1,4 +1,5 @@
-//! The table's metrics as text for Prometheus, and as keys for `mntr` (docs/reference/protocol.md §9.3 and docs/reference/protocol.md §8.2).
+//! The table's metrics as text for Prometheus, and as keys for `mntr` (docs/reference/protocol.md
+//! §9.3 and docs/reference/protocol.md §8.2).
 
 use std::fmt::Write;
 
@@ -106,8 +107,8 @@ fn cumulative(spread: &Spread) -> impl Iterator<Item = (f64, u64)> {
     shown.chain([(f64::INFINITY, spread.all.count)])
 }
 
-/// All metrics but the histograms, with the keys of Apache's default provider. Our own lose their prefix, and have their first label
-/// at the end, as in `disk_full`.
+/// All metrics but the histograms, with the keys of Apache's default provider. Our own lose their
+/// prefix, and have their first label at the end, as in `disk_full`.
 pub(crate) fn keys(sight: &Sight<'_>) -> Vec<(String, f64)> {
     let mut keys = Vec::new();
     for metric in TABLE.iter().filter(|it| it.kind != Kind::Histogram) {

@@ -155,7 +155,8 @@ fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a str> {
     pairs.find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
 }
 
-/// Reads the body of `shed_connections`. As with Apache, the number may be a string or have a fraction.
+/// Reads the body of `shed_connections`. As with Apache, the number may be a string or have a
+/// fraction.
 async fn percentage(body: Body) -> Result<usize, Refusal> {
     let bad = |error: &str| (StatusCode::BAD_REQUEST, error.to_owned());
     let bytes = timeout(UPLOAD_PAUSE, axum::body::to_bytes(body, PARAMETER_BYTES)).await;
@@ -250,7 +251,8 @@ impl Port {
         }
     }
 
-    /// The caller's name as a client. The handshake has only checked the CAs of servers, which may not name clients.
+    /// The caller's name as a client. The handshake has only checked the CAs of servers, which may
+    /// not name clients.
     fn subject(&self, caller: SocketAddr, request: &Parts) -> Option<String> {
         let web::Chain(chain) = request.extensions.get()?;
         let clients = self.shared.certificates.clients.as_ref()?.current();
@@ -384,7 +386,8 @@ impl Port {
         is_time
     }
 
-    /// An undamaged snapshot with all that is applied now, and its length. If there is none, asks for one and waits.
+    /// An undamaged snapshot with all that is applied now, and its length. If there is none, asks
+    /// for one and waits.
     async fn current_snapshot(&self) -> Result<(Zxid, (u64, Content)), Refusal> {
         let errors = &self.shared.metrics.counted.snapshot_errors;
         let (wanted, failed) = (self.shared.replica.read().last_zxid(), errors.get());

@@ -1,8 +1,9 @@
 //! Decides who may use the quorum port and the election port.
 //!
-//! A caller first says which server it is. It gets in if the committed or the proposed configuration has that id, and the call
-//! comes from that server's host; or if `quorum.allowFrom` lists the place that it calls from. Until then the protocol hears
-//! nothing of it. An address is weak proof. With TLS it does not count: the caller's certificate must name that server's host.
+//! A caller first says which server it is. It gets in if the committed or the proposed
+//! configuration has that id, and the call comes from that server's host; or if `quorum.allowFrom`
+//! lists the place that it calls from. Until then the protocol hears nothing of it. An address is
+//! weak proof. With TLS it does not count: the caller's certificate must name that server's host.
 //! SASL, if it is required, comes on top of either.
 
 use std::collections::{BTreeSet, HashMap};
@@ -72,7 +73,8 @@ impl Gate {
         })
     }
 
-    /// Looks up in advance, for ever, the hosts that this server may call or be called from. Observers do not call each other.
+    /// Looks up in advance, for ever, the hosts that this server may call or be called from.
+    /// Observers do not call each other.
     pub(crate) async fn keep_addresses_fresh(self: Arc<Self>) {
         loop {
             let (my_id, configs) = {
@@ -127,8 +129,9 @@ impl Gate {
         }
     }
 
-    /// If too many callers wait, closes the oldest connection of the address that has most. If the newest was refused instead,
-    /// a few silent connections would keep all servers out. Addresses that are known to be servers go last.
+    /// If too many callers wait, closes the oldest connection of the address that has most. If the
+    /// newest was refused instead, a few silent connections would keep all servers out. Addresses
+    /// that are known to be servers go last.
     fn make_room(&self, waiting: &mut Vec<(IpAddr, AbortHandle)>) {
         waiting.retain(|(_, check)| !check.is_finished());
         if waiting.len() < limits::PEER_HANDSHAKES {
@@ -150,7 +153,8 @@ impl Gate {
         }
     }
 
-    /// Begins to look up the hosts of all members. A server with a new address would otherwise be a stranger until it has got in.
+    /// Begins to look up the hosts of all members. A server with a new address would otherwise be a
+    /// stranger until it has got in.
     fn look_up_members(&self) {
         for host in self.listed_hosts() {
             self.shared.addresses.doubt(&host);
@@ -253,7 +257,8 @@ impl Gate {
         })
     }
 
-    /// `None` if SASL keeps the caller out. A KDC vouches for all its principals, so this one must be that of a server's host.
+    /// `None` if SASL keeps the caller out. A KDC vouches for all its principals, so this one must
+    /// be that of a server's host.
     async fn authenticate<G: Greeting>(
         &self,
         wire: &mut Wire,

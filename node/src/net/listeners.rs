@@ -1,7 +1,7 @@
 //! Keeps the ports of this server's own line where the membership has them.
 //!
-//! The new port opens before the old one closes, and connections stay. During a reconfiguration, the ports for servers are open at
-//! both places, because the others may use either configuration.
+//! The new port opens before the old one closes, and connections stay. During a reconfiguration,
+//! the ports for servers are open at both places, because the others may use either configuration.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -143,7 +143,8 @@ impl<S: Fn(TcpListener) -> F, F: Future<Output = ()> + Send + 'static> Listeners
         let mut changes = self.shared.reconfigured.subscribe();
         let config = &self.shared.config;
         let mut last = self.port.in_line(config, first_line(config));
-        // This port is not open yet. A server starts without it, because observers can use another one.
+        // This port is not open yet. A server starts without it, because observers can use another
+        // one.
         if matches!(self.port, Port::ObserverMaster) {
             last.clear();
         }

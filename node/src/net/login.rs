@@ -1,4 +1,5 @@
-//! SASL between servers (docs/reference/protocol.md §10.4). On the quorum port it comes first, on the election port after the introduction.
+//! SASL between servers (docs/reference/protocol.md §10.4). On the quorum port it comes first, on
+//! the election port after the introduction.
 
 use std::io;
 use std::sync::Arc;
@@ -16,7 +17,8 @@ use crate::shared::Shared;
 pub(super) struct Steps(Arc<Semaphore>);
 
 impl Steps {
-    /// Callers wait for `at_once` threads. Otherwise they could use up those that the disk needs, too.
+    /// Callers wait for `at_once` threads. Otherwise they could use up those that the disk needs,
+    /// too.
     pub(super) fn new(at_once: usize) -> Self {
         Self(Arc::new(Semaphore::new(at_once)))
     }
@@ -41,7 +43,8 @@ impl Steps {
     }
 }
 
-/// Asks a caller for proof, as far as the configuration does. Returns its name; `None` if it gave none and need not.
+/// Asks a caller for proof, as far as the configuration does. Returns its name; `None` if it gave
+/// none and need not.
 ///
 /// A caller that has introduced itself `may_be_silent` until it is asked for its vote.
 pub(super) async fn check(
@@ -91,7 +94,8 @@ pub(super) async fn check(
     outcome
 }
 
-/// Proves to the server at `host` who this one is, if the configuration asks for that. Bytes that follow stay in `input`.
+/// Proves to the server at `host` who this one is, if the configuration asks for that. Bytes that
+/// follow stay in `input`.
 pub(super) async fn prove(
     shared: &Shared,
     host: &str,

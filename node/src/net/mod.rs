@@ -46,7 +46,8 @@ const BACKLOG: u32 = 1024;
 /// The pause between two attempts to open a port.
 pub(crate) const OPEN_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// The head start of a call over that to the server's next address. Several fit into [`limits::LEADER_DIAL_MS`].
+/// The head start of a call over that to the server's next address. Several fit into
+/// [`limits::LEADER_DIAL_MS`].
 const HEAD_START: Duration = Duration::from_millis(100);
 
 /// The time after which the log says that a port waits for a lookup.
@@ -103,10 +104,12 @@ fn open_dual(port: u16) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// Connects to another server. The call comes from `own`, this server's address in the configuration, because the other one's
-/// gate expects that. A machine with several addresses might choose another.
+/// Connects to another server. The call comes from `own`, this server's address in the
+/// configuration, because the other one's gate expects that. A machine with several addresses might
+/// choose another.
 ///
-/// Calls the remembered addresses at once, and new ones as soon as a lookup finds them. Fails when all have failed and no lookup runs.
+/// Calls the remembered addresses at once, and new ones as soon as a lookup finds them. Fails when
+/// all have failed and no lookup runs.
 async fn call(
     addresses: &Arc<Addresses>,
     own: Option<IpAddr>,
@@ -156,14 +159,15 @@ async fn call_address(own: Option<IpAddr>, mut to: SocketAddr, port: u16) -> io:
     };
     let kind = |address: IpAddr| (address.is_ipv4(), address.is_loopback());
     if let Some(own) = own.filter(|own| *own != to.ip() && kind(*own) == kind(to.ip())) {
-        // Behind NAT this fails, because the machine does not have that address. The system chooses one then.
+        // Behind NAT this fails, because the machine does not have that address. The system chooses
+        // one then.
         let _ = socket.bind(SocketAddr::new(own, 0));
     }
     socket.connect(to).await
 }
 
-/// Makes a connection to another server notice when it is broken: sent data must be acknowledged within `ack_timeout`,
-/// and the system probes an idle connection. Small packets are sent at once.
+/// Makes a connection to another server notice when it is broken: sent data must be acknowledged
+/// within `ack_timeout`, and the system probes an idle connection. Small packets are sent at once.
 pub(crate) fn guard(stream: &TcpStream, ack_timeout: Duration) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let probe = Duration::from_secs(limits::PEER_PROBE_S);
@@ -173,8 +177,8 @@ pub(crate) fn guard(stream: &TcpStream, ack_timeout: Duration) -> io::Result<()>
     web::set_ack_timeout(stream, ack_timeout)
 }
 
-/// Accepts the next connection. IPv4 peers keep their IPv4 address. After an error such as EMFILE it pauses, so that
-/// the loop does not spin.
+/// Accepts the next connection. IPv4 peers keep their IPv4 address. After an error such as EMFILE
+/// it pauses, so that the loop does not spin.
 pub(crate) async fn accept(listener: &TcpListener) -> Option<(TcpStream, SocketAddr)> {
     match listener.accept().await {
         Ok((stream, from)) => {
@@ -210,8 +214,8 @@ fn https(
     }))
 }
 
-/// Makes room to read from a socket. A frame keeps its whole buffer alive while it waits for its commit, so a buffer that is
-/// still in use is filled before another is allocated.
+/// Makes room to read from a socket. A frame keeps its whole buffer alive while it waits for its
+/// commit, so a buffer that is still in use is filled before another is allocated.
 fn make_room(input: &mut BytesMut, bytes: usize) {
     let has_some = input.capacity() - input.len() >= bytes / 4;
     if !input.try_reclaim(bytes) && !has_some {

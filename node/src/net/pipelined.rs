@@ -1,7 +1,9 @@
-//! Answers the reads between two writes of a connection, on the driver's thread. `client/lookahead` has queued them.
+//! Answers the reads between two writes of a connection, on the driver's thread. `client/lookahead`
+//! has queued them.
 //!
-//! They cannot be put off, because the next transaction may be the second write. Room was reserved for what they would have cost
-//! when they arrived. If other clients have made them far costlier since, the only way out is to close the connection.
+//! They cannot be put off, because the next transaction may be the second write. Room was reserved
+//! for what they would have cost when they arrived. If other clients have made them far costlier
+//! since, the only way out is to close the connection.
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +23,8 @@ use crate::shared::Shared;
 #[derive(Debug, Default)]
 pub(crate) struct Excess(usize);
 
-/// Answers the reads behind a write whose answer `took` this long. Returns the bytes that the outbox holds.
+/// Answers the reads behind a write whose answer `took` this long. Returns the bytes that the
+/// outbox holds.
 pub(crate) fn answer(
     shared: &Shared,
     replica: &Replica,
@@ -30,7 +33,8 @@ pub(crate) fn answer(
     connection: &Connection,
     (write, took): (&Write, Duration),
 ) -> usize {
-    // Replies may always take twice their reservation. Only more than that draws on the credit that all connections share.
+    // Replies may always take twice their reservation. Only more than that draws on the credit that
+    // all connections share.
     let room = 2 * write.reserved;
     let credit = limits::PIPELINED_GROWTH_BYTES.saturating_sub(excess.0);
     let most = room + credit.min(connection.unread_max / 2);
@@ -71,7 +75,8 @@ pub(crate) fn answer(
 /// The reads behind one write, as far as they are answered.
 struct Run {
     began: Instant,
-    /// True if they take so long that the sizes of their replies may not tell their cost: an ACL can have grown, too.
+    /// True if they take so long that the sizes of their replies may not tell their cost: an ACL
+    /// can have grown, too.
     is_slow: bool,
     spent: usize,
     reads: Reads,
@@ -93,8 +98,8 @@ impl Run {
         {
             return None;
         }
-        // A plain read takes less time than a look at the clock. The clock only decides how exactly the cost is counted, so a
-        // busy machine closes no connection.
+        // A plain read takes less time than a look at the clock. The clock only decides how exactly
+        // the cost is counted, so a busy machine closes no connection.
         if !is_plain || self.reads.count.is_multiple_of(8) {
             self.is_slow = self.began.elapsed() >= TIME_SLICE;
         }

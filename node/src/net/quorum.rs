@@ -1,7 +1,9 @@
-//! The quorum port: a stream of packets between a learner and its leader (docs/reference/protocol.md §4.1).
+//! The quorum port: a stream of packets between a learner and its leader
+//! (docs/reference/protocol.md §4.1).
 //!
-//! A link has a reader task and a writer task. The driver appends packets to the link's queue. A snapshot in the
-//! queue is read from the tree piece by piece while it is sent, and later packets wait behind it.
+//! A link has a reader task and a writer task. The driver appends packets to the link's queue. A
+//! snapshot in the queue is read from the tree piece by piece while it is sent, and later packets
+//! wait behind it.
 
 mod snapshot;
 
@@ -29,8 +31,9 @@ use crate::link::{Link, transmit};
 use crate::shared::Shared;
 use node_core::limits;
 
-/// Accepts learners. Sent data must be acknowledged within `ack_timeout`. That is long, because a learner that receives
-/// a snapshot slowly is not gone. The answers to pings show whether the leader still has a quorum.
+/// Accepts learners. Sent data must be acknowledged within `ack_timeout`. That is long, because a
+/// learner that receives a snapshot slowly is not gone. The answers to pings show whether the
+/// leader still has a quorum.
 pub async fn listen(
     gate: Arc<Gate>,
     listener: TcpListener,
@@ -250,7 +253,8 @@ async fn receive(
     let mut window = 0;
     let packet_max = packet_max(shared.config.sessions.frame_max_bytes);
     loop {
-        // Room for a proposal and a commit of each small write, so that the list is not copied while it grows.
+        // Room for a proposal and a commit of each small write, so that the list is not copied
+        // while it grows.
         packets.reserve(input.len().min(limits::SOCKET_READ_BYTES) / 64);
         while let Some(packet) = decoder.decode(&mut input, packet_max).map_err(invalid)? {
             let snapshot = match packet {
@@ -299,8 +303,9 @@ async fn receive(
     }
 }
 
-/// Waits until the driver has handled all packets so far, and has room for more. The leader is not silent meanwhile: this server
-/// does not listen. If the disk hangs, the driver leaves the leader for that reason.
+/// Waits until the driver has handled all packets so far, and has room for more. The leader is not
+/// silent meanwhile: this server does not listen. If the disk hangs, the driver leaves the leader
+/// for that reason.
 async fn wait_for_room(id: LinkId, report: &Report) {
     let (reader, mut room) = oneshot::channel();
     report.send(Message::AskForRoom(reader));

@@ -28,11 +28,12 @@ use crate::shared::Shared;
 /// Maximum number of requests that are answered under one lock of the replica.
 pub(super) const BATCH: usize = 128;
 
-/// The longest time slice of a client's task. There is no other end to it if the client never stops sending.
+/// The longest time slice of a client's task. There is no other end to it if the client never stops
+/// sending.
 pub(super) const TIME_SLICE: Duration = Duration::from_millis(1);
 
-/// Counts the requests of a batch. Ends early if they take long, because the driver may wait for the lock. The clock is not read
-/// for each, since most requests take less time than that.
+/// Counts the requests of a batch. Ends early if they take long, because the driver may wait for
+/// the lock. The clock is not read for each, since most requests take less time than that.
 pub(super) fn while_in_time(began: Instant) -> impl Iterator<Item = usize> {
     (0..BATCH).take_while(move |n| n % 8 != 7 || began.elapsed() < TIME_SLICE)
 }
@@ -66,7 +67,8 @@ impl OneRequest<'_> {
         }
     }
 
-    /// The bytes that a write counts for, with its identities and what decoding and `auth` add. `None` if it cannot be decoded.
+    /// The bytes that a write counts for, with its identities and what decoding and `auth` add.
+    /// `None` if it cannot be decoded.
     pub(super) fn write_bytes(&self, op: OpCode, body: &Bytes) -> Option<usize> {
         let mut input = Reader::new(body.clone()).limit_operations(self.operations_max(op));
         let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
@@ -100,7 +102,8 @@ impl OneRequest<'_> {
         self.shared.metrics.counted.sent.add(1);
     }
 
-    /// Answers a read of one node on the fast path. Returns false, with nothing done, if that cannot.
+    /// Answers a read of one node on the fast path. Returns false, with nothing done, if that
+    /// cannot.
     #[inline]
     pub(super) fn read_plainly(
         &mut self,
@@ -149,7 +152,8 @@ impl OneRequest<'_> {
         outcome
     }
 
-    /// Answers a read. The caller counts it with the other `reads`. Returns false, with nothing done, if the reply must be made in pieces.
+    /// Answers a read. The caller counts it with the other `reads`. Returns false, with nothing
+    /// done, if the reply must be made in pieces.
     pub(super) fn read(
         &mut self,
         op: OpCode,
@@ -250,7 +254,8 @@ impl OneRequest<'_> {
         self.look_up(&request, replica).map(drop).map_err(drop)
     }
 
-    /// Answers from the tree and the watches. Events that a returning client has missed are sent before the answer.
+    /// Answers from the tree and the watches. Events that a returning client has missed are sent
+    /// before the answer.
     fn look_up(&mut self, request: &Request, replica: &Replica) -> Result<Response, ErrorCode> {
         let caller = caller(self.connection, self.ids);
         let mut missed = Vec::new();
@@ -287,7 +292,8 @@ impl OneRequest<'_> {
         Err(())
     }
 
-    /// Fails if the client asks for another ensemble. It gets no answer, so that it tries its next server instead of giving up.
+    /// Fails if the client asks for another ensemble. It gets no answer, so that it tries its next
+    /// server instead of giving up.
     fn check_ensemble(&self, wanted: &[u8]) -> Result<(), ()> {
         let (names, metrics) = (
             &self.shared.config.access.ensemble_names,
@@ -319,7 +325,8 @@ impl OneRequest<'_> {
         }
     }
 
-    /// Answers a request of a client that has not authenticated, though it must. The connection closes afterwards.
+    /// Answers a request of a client that has not authenticated, though it must. The connection
+    /// closes afterwards.
     pub(super) fn unauthenticated(&mut self, mut frame: Bytes) {
         let code = ErrorCode::SESSION_CLOSED_REQUIRE_SASL_AUTH;
         self.reply(frame.get_i32(), Zxid::ZERO, code);
@@ -349,7 +356,8 @@ pub(super) fn caller<'a>(connection: &Connection, ids: &'a [Id]) -> Caller<'a> {
     }
 }
 
-/// Gives a connection the identities that it has proved. Returns false if a name is too long, or if it would have too many.
+/// Gives a connection the identities that it has proved. Returns false if a name is too long, or if
+/// it would have too many.
 pub(super) fn add_identities(shared: &Shared, connection: &Connection, mut new: Vec<Id>) -> bool {
     let name_len = |id: &Id| match &*id.scheme {
         // A byte that was not valid UTF-8 has become three, but counts once.

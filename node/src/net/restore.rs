@@ -1,7 +1,9 @@
-//! The AdminServer's `restore`: makes the ensemble's tree like that of a snapshot, and ends all sessions.
+//! The AdminServer's `restore`: makes the ensemble's tree like that of a snapshot, and ends all
+//! sessions.
 //!
-//! The server opens a session of its own, and drives a [`Restoration`] through it. So a restore is agreed on and logged like any other
-//! write, and one that breaks off can be repeated. Everything here blocks, and needs a thread of its own.
+//! The server opens a session of its own, and drives a [`Restoration`] through it. So a restore is
+//! agreed on and logged like any other write, and one that breaks off can be repeated. Everything
+//! here blocks, and needs a thread of its own.
 
 use std::io::Read;
 use std::sync::Arc;
@@ -83,7 +85,8 @@ pub(super) fn run(
     check(&snapshot, shared)?;
     let mut session = Session::open(caller, shared, report)?;
     let mut restoration = Restoration::against_replica(&snapshot);
-    // The leader checks the rights again, because the upload may have taken minutes. The commit brings this server's tree up to date.
+    // The leader checks the rights again, because the upload may have taken minutes. The commit
+    // brings this server's tree up to date.
     match session.drive(&mut restoration) {
         Err(Error::Refused(ErrorCode::MARSHALLING_ERROR)) => return Err(Error::EarlierLeader),
         other => other?,

@@ -1,7 +1,7 @@
 //! Answers `ReadSnapshot` and `ReadLog` (docs/reference/protocol.md §1.11).
 //!
-//! Files and the tree are read on threads of their own. The driver only publishes how far its history may be shipped, and never waits
-//! for a reader.
+//! Files and the tree are read on threads of their own. The driver only publishes how far its
+//! history may be shipped, and never waits for a reader.
 
 use std::io::Read;
 use std::sync::Arc;
@@ -123,8 +123,8 @@ impl Download {
         .await
     }
 
-    /// Makes each part while the one before travels. Gives up if the reader leaves or stalls: until then the tree keeps a copy of each
-    /// node that changes.
+    /// Makes each part while the one before travels. Gives up if the reader leaves or stalls: until
+    /// then the tree keeps a copy of each node that changes.
     fn read_ahead(mut self) -> Parts {
         let (sender, parts) = mpsc::channel(1);
         tokio::spawn(async move {
@@ -186,7 +186,8 @@ impl Source {
     }
 }
 
-/// The last transaction that is applied now. Waits until it may be shipped, because a commit does not wait for this server's disk.
+/// The last transaction that is applied now. Waits until it may be shipped, because a commit does
+/// not wait for this server's disk.
 pub(super) async fn newest(shared: &Shared) -> Result<Zxid, ErrorCode> {
     let generation = shared.generation.load(Ordering::Acquire);
     let applied = shared.replica.read().last_zxid();
@@ -217,7 +218,8 @@ fn files(shared: &Shared, newest: Zxid) -> Result<Committed, ErrorCode> {
         .ok_or(ErrorCode::NO_NODE)
 }
 
-/// The thread that reads must own the place. Otherwise readers that try again would use up all threads while the disk hangs.
+/// The thread that reads must own the place. Otherwise readers that try again would use up all
+/// threads while the disk hangs.
 async fn take_place(places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, ErrorCode> {
     let place = timeout(SHIPPING_WAIT, places.clone().acquire_owned()).await;
     place.ok().and_then(Result::ok).ok_or(TRY_AGAIN)

@@ -1,8 +1,10 @@
-//! Tells another server where this one sees the others. If servers 1 and 2 have both got new addresses, and DNS still has the old
-//! ones, neither can call the other. Server 3 is connected to both.
+//! Tells another server where this one sees the others. If servers 1 and 2 have both got new
+//! addresses, and DNS still has the old ones, neither can call the other. Server 3 is connected to
+//! both.
 //!
-//! The list follows a notification in its message, as `\0at 1=10.0.0.7 2=10.0.0.8`. Apache's servers and our earlier releases read
-//! a notification up to the end of its configuration, and ignore the rest.
+//! The list follows a notification in its message, as `\0at 1=10.0.0.7 2=10.0.0.8`. Apache's
+//! servers and our earlier releases read a notification up to the end of its configuration, and
+//! ignore the rest.
 
 use std::net::IpAddr;
 
@@ -16,7 +18,8 @@ pub(super) fn encode(sightings: impl Iterator<Item = Sighting>) -> String {
     format!("\0{MARK}{}", entries.collect::<String>())
 }
 
-/// The list at the end of a message; empty if there is none. The text of a configuration has no zero byte.
+/// The list at the end of a message; empty if there is none. The text of a configuration has no
+/// zero byte.
 pub(super) fn decode(message: &[u8]) -> Vec<Sighting> {
     let end = message.rsplit(|byte| *byte == 0).next().unwrap_or_default();
     let list = str::from_utf8(end)

@@ -34,8 +34,9 @@ pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 impl Wire {
-    /// Does the handshake with a caller, if the port and the caller's first byte ask for one. Only a caller that `is_stranger` waits in line
-    /// for it, so a known server does not wait behind a flood.
+    /// Does the handshake with a caller, if the port and the caller's first byte ask for one. Only
+    /// a caller that `is_stranger` waits in line for it, so a known server does not wait behind a
+    /// flood.
     pub(super) async fn accept(
         shared: &Shared,
         stream: TcpStream,
@@ -62,8 +63,9 @@ impl Wire {
         Ok(Self::Tls(Box::new(stream.into())))
     }
 
-    /// Connects to another server at the first of its hosts that answers, and returns that host, too. The `timeout` is for TCP alone.
-    /// With TLS, the addresses at which it was seen come after those. They are tried again for as long as another call waits.
+    /// Connects to another server at the first of its hosts that answers, and returns that host,
+    /// too. The `timeout` is for TCP alone. With TLS, the addresses at which it was seen come after
+    /// those. They are tried again for as long as another call waits.
     pub(super) async fn dial(
         shared: &Arc<Shared>,
         hosts: &[(String, u16)],
@@ -107,7 +109,8 @@ impl Wire {
         }
     }
 
-    /// Calls a name or an address, the `place`. With TLS, the server's certificate must name `host`.
+    /// Calls a name or an address, the `place`. With TLS, the server's certificate must name
+    /// `host`.
     async fn dial_host(
         shared: &Shared,
         host: &str,
@@ -185,8 +188,8 @@ impl Wire {
         }
     }
 
-    /// Closes so that the other side gets all that was sent. Java sends more after a handshake of TLS 1.3, and gives up the
-    /// connection unread if that fails.
+    /// Closes so that the other side gets all that was sent. Java sends more after a handshake of
+    /// TLS 1.3, and gives up the connection unread if that fails.
     pub(super) async fn hang_up(self) {
         let Self::Tls(mut stream) = self else { return };
         let close = async {

@@ -1,9 +1,10 @@
 //! The thread that writes the transaction log.
 //!
-//! Commands are carried out in order. Pending appends are written together and flushed once ("group commit").
-//! [`LogEvent::Flushed`] is reported after that flush, so a server that acknowledges on this event never acknowledges
-//! anything that a crash can lose. The first failure is reported as [`LogEvent::Fatal`] and ends the thread. Nothing
-//! is retried, except operations that found the disk full.
+//! Commands are carried out in order. Pending appends are written together and flushed once ("group
+//! commit"). [`LogEvent::Flushed`] is reported after that flush, so a server that acknowledges on
+//! this event never acknowledges anything that a crash can lose. The first failure is reported as
+//! [`LogEvent::Fatal`] and ends the thread. Nothing is retried, except operations that found the
+//! disk full.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -49,8 +50,8 @@ pub enum LogEvent {
     TruncateRefused(StorageError),
     /// Everything before this barrier is done.
     Barrier(u64),
-    /// The disk has become full, or has room again ([`LogStats::disk_state`]). Nothing is lost, but nothing is
-    /// flushed while it is full.
+    /// The disk has become full, or has room again ([`LogStats::disk_state`]). Nothing is lost, but
+    /// nothing is flushed while it is full.
     Full(bool),
     /// A write or a flush failed. The content of the disk is unknown, so the process must end.
     Fatal(StorageError),
@@ -174,8 +175,9 @@ pub struct LogWriter {
 }
 
 impl LogWriter {
-    /// Starts the thread. The thread itself calls `report`, so that must not block. Flushes that take longer than
-    /// `slow` are logged as warnings. A truncation removes newer snapshots from `snap_dir`.
+    /// Starts the thread. The thread itself calls `report`, so that must not block. Flushes that
+    /// take longer than `slow` are logged as warnings. A truncation removes newer snapshots from
+    /// `snap_dir`.
     pub fn start(
         log: TxnLog,
         snap_dir: Dir,
@@ -235,7 +237,8 @@ impl LogWriter {
         self.send(Command::Roll);
     }
 
-    /// Removes every transaction after `to`. [`LogEvent::Truncated`] or [`LogEvent::TruncateRefused`] follows.
+    /// Removes every transaction after `to`. [`LogEvent::Truncated`] or
+    /// [`LogEvent::TruncateRefused`] follows.
     pub fn truncate(&self, to: Zxid) {
         self.send(Command::Truncate { to });
     }
@@ -306,7 +309,8 @@ impl<R: FnMut(LogEvent)> Thread<R> {
                     return (self.report)(LogEvent::Fatal(error));
                 }
                 next = commands.try_recv().ok();
-                // While there is always more to do, it is enough to record now and then how far the log was flushed.
+                // While there is always more to do, it is enough to record now and then how far the
+                // log was flushed.
                 if next.is_none() || self.marked.elapsed() >= MARK_EVERY {
                     if let Err(error) = self.on_disk(|log, _| log.mark()) {
                         return (self.report)(LogEvent::Fatal(error));
@@ -375,8 +379,8 @@ impl<R: FnMut(LogEvent)> Thread<R> {
         Ok(())
     }
 
-    /// Runs an operation on the log. Retries while the disk is full, as long as queued transactions fit into the
-    /// memory that they may take.
+    /// Runs an operation on the log. Retries while the disk is full, as long as queued transactions
+    /// fit into the memory that they may take.
     fn on_disk<T>(
         &mut self,
         act: impl Fn(&mut TxnLog, &Dir) -> Result<T, StorageError>,

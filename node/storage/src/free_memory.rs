@@ -1,7 +1,8 @@
 //! Keeps a load from outrunning the allocator.
 //!
-//! That gives free memory back by the clock, on a thread of its own. A replay frees and takes a whole tree within a tenth of a second.
-//! So on a busy machine both would be resident at once, and the kernel would kill the server at each start.
+//! That gives free memory back by the clock, on a thread of its own. A replay frees and takes a
+//! whole tree within a tenth of a second. So on a busy machine both would be resident at once, and
+//! the kernel would kill the server at each start.
 
 use std::time::Duration;
 

@@ -1,7 +1,8 @@
-//! Transparent huge pages while a large tree loads. They save most page faults of a start, and the tree keeps them.
+//! Transparent huge pages while a large tree loads. They save most page faults of a start, and the
+//! tree keeps them.
 //!
-//! At other times the server refuses them (`node/src/jemalloc.c`). They would make a small server several times as large, and the
-//! system would fill freed memory up to whole huge pages again.
+//! At other times the server refuses them (`node/src/jemalloc.c`). They would make a small server
+//! several times as large, and the system would fill freed memory up to whole huge pages again.
 
 use std::cell::Cell;
 

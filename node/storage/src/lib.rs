@@ -1,8 +1,8 @@
 //! The files of one server, in Apache's formats: transaction log, snapshots, epochs.
 //!
-//! Promises: a crash loses nothing that [`txn_log`] has reported as flushed, and damaged data is never read as if
-//! it were whole. This crate makes no decision of the protocol. Of a transaction it parses only the zxid, and of a
-//! snapshot nothing of the tree.
+//! Promises: a crash loses nothing that [`txn_log`] has reported as flushed, and damaged data is
+//! never read as if it were whole. This crate makes no decision of the protocol. Of a transaction
+//! it parses only the zxid, and of a snapshot nothing of the tree.
 //!
 //! ```text
 //! dataDir/version-2/snapshot.<zxid>  acceptedEpoch  currentEpoch     [snapshot] [epoch]
@@ -252,7 +252,8 @@ pub enum StorageError {
         /// The contradiction.
         what: String,
     },
-    /// A server has used the log's directory while the disk of the snapshots was missing, or was another one.
+    /// A server has used the log's directory while the disk of the snapshots was missing, or was
+    /// another one.
     #[error("the log in {} was used without these snapshots, so a part of it may be missing", dir.display())]
     LogWasElsewhere {
         /// The log's directory.
@@ -326,8 +327,9 @@ fn by(holder: &str) -> String {
 }
 
 impl StorageError {
-    /// True if stored data is gone or cannot be trusted. Another start does not help then; another disk or a copy
-    /// from the other servers may. Other errors of the system, such as a missing permission, are not damage.
+    /// True if stored data is gone or cannot be trusted. Another start does not help then; another
+    /// disk or a copy from the other servers may. Other errors of the system, such as a missing
+    /// permission, are not damage.
     #[must_use]
     pub fn is_damage(&self) -> bool {
         match self {
@@ -387,8 +389,8 @@ impl StorageError {
         matches!(self, Self::Full { .. })
     }
 
-    /// True if a copy from the other servers would repair everything: the files are damaged, but the disk works and
-    /// is the right one.
+    /// True if a copy from the other servers would repair everything: the files are damaged, but
+    /// the disk works and is the right one.
     #[must_use]
     pub fn is_repairable(&self) -> bool {
         let needs_a_person = matches!(
@@ -411,8 +413,8 @@ impl StorageError {
         }
     }
 
-    /// Converts the error of a flush. A failed flush is never repeated, not even after a full disk: the second one
-    /// may succeed without having written anything.
+    /// Converts the error of a flush. A failed flush is never repeated, not even after a full disk:
+    /// the second one may succeed without having written anything.
     pub(crate) fn flush(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let (act, path) = ("flush", path.to_owned());
         move |source| Self::Io { act, path, source }

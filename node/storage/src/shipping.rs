@@ -1,7 +1,9 @@
-//! Reads the committed part of a running server's files, for backups and slow learners (docs/reference/protocol.md §1.11).
+//! Reads the committed part of a running server's files, for backups and slow learners
+//! (docs/reference/protocol.md §1.11).
 //!
-//! The log's thread goes on writing meanwhile, and may truncate what is not committed. So nothing behind the last committed record is
-//! looked at, and nothing that was read ahead is kept for the next call.
+//! The log's thread goes on writing meanwhile, and may truncate what is not committed. So nothing
+//! behind the last committed record is looked at, and nothing that was read ahead is kept for the
+//! next call.
 
 use std::io::Read;
 use std::path::PathBuf;
@@ -46,7 +48,8 @@ pub struct Stored {
 }
 
 impl Bookmark {
-    /// About `bytes` of the records from `from` on, for a learner. Those up to `flushed` must be on disk.
+    /// About `bytes` of the records from `from` on, for a learner. Those up to `flushed` must be on
+    /// disk.
     pub fn read_on(
         &mut self,
         log_dir: &Dir,
@@ -81,7 +84,8 @@ impl Bookmark {
 }
 
 impl Committed {
-    /// Looks at the files. `newest` must be committed and flushed. `None` if they have no snapshot that leads there.
+    /// Looks at the files. `newest` must be committed and flushed. `None` if they have no snapshot
+    /// that leads there.
     pub fn open(snap_dir: &Dir, log_dir: &Dir, newest: Zxid) -> Result<Option<Self>, StorageError> {
         // Before the base, the log may have a hole at the end of an epoch, which no zxid shows.
         let base = marks::read(log_dir)?.map_or(newest, |known| known.base);
@@ -141,7 +145,8 @@ impl Committed {
             _ => {}
         }
         let mut log = LogReader::open(&self.log_dir, from)?;
-        // This comes after the reader has listed the files, so that a purge in between cannot look like a fork.
+        // This comes after the reader has listed the files, so that a purge in between cannot look
+        // like a fork.
         log_ends::check_files(&self.log_dir, Zxid(from.0 - i64::from(!may_lack_record)))?;
         if bookmark.zxid == from {
             log.skip_to(&bookmark.file, bookmark.offset)?;

@@ -18,17 +18,20 @@ pub fn save(dirs: &DataDirs, replica: &mut Replica) -> Result<(), StorageError> 
     body::write(file, replica)
 }
 
-/// Like [`save`], but the snapshot counts only when it is [installed](crate::txn_log::TxnLog::install).
+/// Like [`save`], but the snapshot counts only when it is
+/// [installed](crate::txn_log::TxnLog::install).
 pub fn save_to_install(dirs: &DataDirs, replica: &mut Replica) -> Result<(), StorageError> {
     let file = SnapshotWriter::create_new(dirs.snap_dir(), replica.last_zxid())?;
     log_place::renew(dirs)?;
     body::write(file, replica)
 }
 
-/// Records that the history is whole and on stable storage, so that the server also votes after a restart.
+/// Records that the history is whole and on stable storage, so that the server also votes after a
+/// restart.
 pub fn trust(dirs: &DataDirs, tree: TreeOptions) -> Result<(), StorageError> {
     if dirs::snapshot_files(dirs.snap_dir())?.is_empty() {
-        // No leader sent a snapshot, so the log begins with the first transaction. Alone it would not be trusted.
+        // No leader sent a snapshot, so the log begins with the first transaction. Alone it would
+        // not be trusted.
         save(dirs, &mut Replica::new(tree))?;
     }
     initialize::remove(dirs, "this server has a history")?;
@@ -36,8 +39,9 @@ pub fn trust(dirs: &DataDirs, tree: TreeOptions) -> Result<(), StorageError> {
     not_voting::settle(dirs)
 }
 
-/// Records that the history is wrong. The next start sets the files aside, and the server does not vote until a leader has sent it
-/// everything. No file is renamed yet, because other threads may still write to them.
+/// Records that the history is wrong. The next start sets the files aside, and the server does not
+/// vote until a leader has sent it everything. No file is renamed yet, because other threads may
+/// still write to them.
 pub fn distrust(dirs: &DataDirs, why: &str) -> Result<(), StorageError> {
     not_voting::begin_setting_aside(dirs, not_voting::read(dirs)?, why)
 }

@@ -49,7 +49,8 @@ pub(crate) fn try_to_write_alone(disk: &SimDisk) -> Result<(), StorageError> {
     log.close()
 }
 
-/// Packages start a server as soon as it is installed, and somebody may use it. Here it replaces a lost one.
+/// Packages start a server as soon as it is installed, and somebody may use it. Here it replaces a
+/// lost one.
 #[test]
 fn a_formerly_standalone_member_does_not_help_a_lagging_one_to_a_majority() {
     let unused = || {
@@ -94,7 +95,8 @@ fn an_unused_standalone_server_has_no_history_whenever_the_power_fails() {
     }
 }
 
-/// The other members have given the same zxids to other transactions; or there are no other members.
+/// The other members have given the same zxids to other transactions; or there are no other
+/// members.
 #[test]
 fn a_person_decides_about_writes_of_a_member_that_ran_standalone() {
     let disk = SimDisk::new();
@@ -206,7 +208,8 @@ fn a_damaged_note_does_not_hide_that_a_member_ran_standalone() {
     }
 }
 
-/// Writes after the end of the log as Apache's server does: in a new file that records no flushes, and without any note.
+/// Writes after the end of the log as Apache's server does: in a new file that records no flushes,
+/// and without any note.
 pub(crate) fn write_as_apache(disk: &SimDisk, mut last: Zxid, count: usize) {
     let options = LogOptions {
         force_sync: false,
@@ -221,7 +224,8 @@ pub(crate) fn write_as_apache(disk: &SimDisk, mut last: Zxid, count: usize) {
     disk.crash(Keep::All);
 }
 
-/// Members 2 and 3 go on in the same epoch, but write less than Apache's server does on the directories of member 1.
+/// Members 2 and 3 go on in the same epoch, but write less than Apache's server does on the
+/// directories of member 1.
 #[test]
 fn writes_of_a_standalone_apache_server_win_no_election() {
     let mut ensemble = stopped();
@@ -301,7 +305,8 @@ fn running() -> (Ensemble, Zxid) {
     (ensemble, last)
 }
 
-/// Members 2 and 3 write once more. Apache's server writes more than that on the directories of member 1, after `last`.
+/// Members 2 and 3 write once more. Apache's server writes more than that on the directories of
+/// member 1, after `last`.
 fn apaches_writes_win_no_election(ensemble: &mut Ensemble, last: Zxid) {
     ensemble.write(10);
     [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
@@ -320,7 +325,8 @@ fn a_failed_start_does_not_hide_later_writes_of_a_standalone_apache_server() {
     apaches_writes_win_no_election(&mut ensemble, last);
 }
 
-/// The power fails right after an election, before `currentEpoch` is flushed. A standalone server does not read that file.
+/// The power fails right after an election, before `currentEpoch` is flushed. A standalone server
+/// does not read that file.
 #[test]
 fn an_empty_epoch_file_does_not_hide_writes_of_a_standalone_apache_server() {
     let (mut ensemble, last) = running();
@@ -350,7 +356,8 @@ fn a_lost_epoch_file_does_not_make_an_apache_follower_standalone() {
     );
 }
 
-/// Apache's server does not miss the newest log file. It writes one of the same name, with other transactions.
+/// Apache's server does not miss the newest log file. It writes one of the same name, with other
+/// transactions.
 #[test]
 fn a_standalone_apache_server_does_not_hide_that_a_log_file_is_lost() {
     let (mut ensemble, last) = running();
@@ -377,7 +384,8 @@ fn a_failed_start_after_a_power_failure_does_not_hide_a_standalone_apache_server
     apaches_writes_win_no_election(&mut ensemble, last);
 }
 
-/// Our server has replaced Apache's as member 1. There was no election since, so `acceptedEpoch` is still Apache's.
+/// Our server has replaced Apache's as member 1. There was no election since, so `acceptedEpoch` is
+/// still Apache's.
 #[test]
 fn an_old_promise_of_apache_does_not_hide_that_it_ran_standalone_later() {
     let (mut ensemble, last) = running();
@@ -394,7 +402,8 @@ fn an_old_promise_of_apache_does_not_hide_that_it_ran_standalone_later() {
     has_all(&ensemble);
 }
 
-/// Apache's server writes as many transactions as the lost file had, so the log ends where the marks say.
+/// Apache's server writes as many transactions as the lost file had, so the log ends where the
+/// marks say.
 #[test]
 fn a_file_of_apache_does_not_stand_in_for_a_lost_one_of_the_same_length() {
     let (mut ensemble, last) = running();
@@ -409,7 +418,8 @@ fn a_file_of_apache_does_not_stand_in_for_a_lost_one_of_the_same_length() {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// Nothing was written before member 1 left, so Apache's server uses zxids of epoch 0. Ours continues in epoch 1.
+/// Nothing was written before member 1 left, so Apache's server uses zxids of epoch 0. Ours
+/// continues in epoch 1.
 #[test]
 fn standalone_writes_are_noticed_if_the_log_had_nothing_of_the_ensemble() {
     let mut ensemble = Ensemble::new();
@@ -428,7 +438,8 @@ fn standalone_writes_are_noticed_if_the_log_had_nothing_of_the_ensemble() {
     assert!(matches!(failed, StorageError::WrittenAlone { .. }));
 }
 
-/// Apache's server has followed as member 1. Ours takes its place while there is no room for a new `currentEpoch`.
+/// Apache's server has followed as member 1. Ours takes its place while there is no room for a new
+/// `currentEpoch`.
 #[test]
 fn a_full_disk_does_not_hide_later_writes_of_a_standalone_apache_server() {
     let (mut ensemble, last) = running();
@@ -444,7 +455,8 @@ fn a_full_disk_does_not_hide_later_writes_of_a_standalone_apache_server() {
     apaches_writes_win_no_election(&mut ensemble, last);
 }
 
-/// The power fails as a leader's snapshot is about to replace the history. Apache's server does not know that snapshot.
+/// The power fails as a leader's snapshot is about to replace the history. Apache's server does not
+/// know that snapshot.
 #[test]
 fn an_old_installation_does_not_delete_writes_of_a_standalone_apache_server() {
     let disk = stopped().members[&1].disk.clone();
@@ -487,7 +499,8 @@ fn an_installation_over_files_of_both_servers_is_finished_whenever_the_power_fai
     assert!(has_finished);
 }
 
-/// Cuts the power before a snapshot that is far ahead has replaced any file. Returns the end of the log.
+/// Cuts the power before a snapshot that is far ahead has replaced any file. Returns the end of the
+/// log.
 fn begin_installation(disk: &SimDisk) -> Zxid {
     let opened = open(disk, false).unwrap();
     let last = opened.replica.last_zxid();
@@ -501,7 +514,8 @@ fn begin_installation(disk: &SimDisk) -> Zxid {
     last
 }
 
-/// Member 1 moves to a machine on which a package has started a server. It then runs once more without its list of servers.
+/// Member 1 moves to a machine on which a package has started a server. It then runs once more
+/// without its list of servers.
 #[test]
 fn the_note_of_an_unused_server_does_not_hide_that_a_member_ran_standalone() {
     let (mut ensemble, _) = running();

@@ -1,4 +1,5 @@
-//! Directories in which Apache's servers have run in the meantime. They leave our own files as they are.
+//! Directories in which Apache's servers have run in the meantime. They leave our own files as they
+//! are.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -87,7 +88,8 @@ fn apaches_data_beside_the_note_of_an_empty_member_is_kept() {
     has_all(&mut ensemble);
 }
 
-/// Apache's server ran as member 1 for an epoch, so the marks have the one before. Member 2 lacks the last write.
+/// Apache's server ran as member 1 for an epoch, so the marks have the one before. Member 2 lacks
+/// the last write.
 #[test]
 fn a_lost_epoch_file_of_apache_does_not_let_a_shorter_history_win() {
     let mut ensemble = written();
@@ -109,8 +111,9 @@ fn a_lost_epoch_file_of_apache_does_not_let_a_shorter_history_win() {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// Member 1 misses an epoch, and stops right after it has promised the next one. Apache's server takes its place, and
-/// gets a snapshot from the leader. It keeps the older files, and has no reason to write `acceptedEpoch`.
+/// Member 1 misses an epoch, and stops right after it has promised the next one. Apache's server
+/// takes its place, and gets a snapshot from the leader. It keeps the older files, and has no
+/// reason to write `acceptedEpoch`.
 #[test]
 fn a_snapshot_that_apache_got_in_an_epoch_that_was_already_promised_is_missed() {
     let mut ensemble = written();
@@ -142,7 +145,8 @@ fn a_snapshot_that_apache_got_in_an_epoch_that_was_already_promised_is_missed() 
     assert!(is_settled);
 }
 
-/// Apache's server ran as member 1, and has acknowledged writes that member 2 lacks. Returns its disk, too.
+/// Apache's server ran as member 1, and has acknowledged writes that member 2 lacks. Returns its
+/// disk, too.
 fn left_by_apache() -> (Ensemble, SimDisk) {
     let mut ensemble = without_member_2();
     let epoch = ensemble.running(1).unwrap().peer.current_epoch();
@@ -218,7 +222,8 @@ fn interrupt_a_start_without_snapshots(ensemble: &Ensemble, whole: &SimDisk) {
     panic!("the member never started");
 }
 
-/// Members 1 and 3 acknowledge a write that member 2 lacks, in an epoch that all three have begun. Returns that epoch.
+/// Members 1 and 3 acknowledge a write that member 2 lacks, in an epoch that all three have begun.
+/// Returns that epoch.
 fn stop_member_2_early(ensemble: &mut Ensemble) -> i64 {
     start(ensemble, &MEMBERS);
     ensemble.write(10);
@@ -248,8 +253,8 @@ fn apaches_snapshots_do_not_count_with_another_log_of_the_same_epoch() {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// Member 1 starts without the disk of its log. Apache's server takes its place, and acknowledges writes. Then that
-/// disk is back, and so is our server.
+/// Member 1 starts without the disk of its log. Apache's server takes its place, and acknowledges
+/// writes. Then that disk is back, and so is our server.
 #[test]
 fn files_that_were_set_aside_are_not_taken_back_after_apache_has_run() {
     bring_back_the_log_after_apache(|_| {});
@@ -302,8 +307,8 @@ fn an_epoch_of_apache_does_not_hide_that_our_log_files_are_lost() {
     }
 }
 
-/// Apache's server has got a snapshot as member 1. Our server starts without the disk of the log, and the power fails
-/// while it sets the files aside. Only the renaming of that snapshot survives.
+/// Apache's server has got a snapshot as member 1. Our server starts without the disk of the log,
+/// and the power fails while it sets the files aside. Only the renaming of that snapshot survives.
 #[test]
 fn apaches_epochs_do_not_count_with_snapshots_that_are_partly_set_aside() {
     let mut ensemble = written();
@@ -327,8 +332,9 @@ fn apaches_epochs_do_not_count_with_snapshots_that_are_partly_set_aside() {
     assert!(ensemble.run(60_000, Ensemble::is_settled));
 }
 
-/// Members 1 and 3 write in two epochs without member 2, and Apache's servers begin a third. Returns the disk of member 1,
-/// the log files of both epochs, and the end of the first record in the newer one.
+/// Members 1 and 3 write in two epochs without member 2, and Apache's servers begin a third.
+/// Returns the disk of member 1, the log files of both epochs, and the end of the first record in
+/// the newer one.
 fn with_two_epochs_before_apache() -> (Ensemble, SimDisk, [PathBuf; 2], usize) {
     let (mut ensemble, disk, old) = two_epochs_without_member_2();
     let new = newest_log(&disk);
@@ -414,7 +420,8 @@ fn an_epoch_that_apache_has_only_promised_is_no_damage() {
     assert!(ensemble.running(1).unwrap().peer.current_epoch().0 > 3);
 }
 
-/// Apache's server misses an epoch as member 1, and gets a snapshot in the next one. It keeps the older files.
+/// Apache's server misses an epoch as member 1, and gets a snapshot in the next one. It keeps the
+/// older files.
 #[test]
 fn older_files_do_not_stand_in_for_a_damaged_snapshot_that_apache_got() {
     let flip: fn(&mut Vec<u8>) = |bytes| bytes[40] ^= 1;
@@ -441,7 +448,8 @@ fn older_files_do_not_stand_in_for_a_damaged_snapshot_that_apache_got() {
     }
 }
 
-/// It writes them under their final names, and its tree can be ahead of its log. It ignores those that we did not finish.
+/// It writes them under their final names, and its tree can be ahead of its log. It ignores those
+/// that we did not finish.
 #[test]
 fn snapshots_that_apache_did_not_finish_are_no_damage() {
     let (ensemble, disk) = left_by_apache();
@@ -462,7 +470,8 @@ fn a_lost_epoch_file_does_not_bring_back_files_that_were_set_aside_before_apache
     });
 }
 
-/// Member 1 stops right after it has promised an epoch. Apache's server joins it, and has no reason to write `acceptedEpoch`.
+/// Member 1 stops right after it has promised an epoch. Apache's server joins it, and has no reason
+/// to write `acceptedEpoch`.
 #[test]
 fn an_epoch_that_we_promised_and_apache_began_is_no_damage() {
     let ensemble = written();
@@ -477,8 +486,8 @@ fn an_epoch_that_we_promised_and_apache_began_is_no_damage() {
     starts_whole_whenever_the_power_fails(&ensemble);
 }
 
-/// Apache's server misses an epoch as member 1, and gets a snapshot in the next one. That snapshot is damaged, and our
-/// server is first started without its list of servers.
+/// Apache's server misses an epoch as member 1, and gets a snapshot in the next one. That snapshot
+/// is damaged, and our server is first started without its list of servers.
 #[test]
 fn a_standalone_start_does_not_hide_a_damaged_snapshot_that_apache_got() {
     let (mut ensemble, zxid, epoch) = two_epochs_without_member_1();
@@ -507,8 +516,8 @@ fn a_repair_after_the_loss_of_the_snapshots_is_no_damage_when_apache_has_run() {
     starts_whole_whenever_the_power_fails(&ensemble);
 }
 
-/// Member 1 writes standalone, and the others give the same zxids to other transactions. Apache's server then joins them in
-/// its place. It gets only what follows these zxids.
+/// Member 1 writes standalone, and the others give the same zxids to other transactions. Apache's
+/// server then joins them in its place. It gets only what follows these zxids.
 #[test]
 fn an_epoch_of_apache_does_not_hide_that_our_server_wrote_standalone() {
     for writes in [0, 3] {

@@ -104,8 +104,8 @@ fn a_history_stays_whose_successor_is_lost_or_damaged() {
     }
 }
 
-/// All members' logs are damaged. A person has a backup that was copied while the server wrote, so its log ends too
-/// early. The files that were set aside are newer, and perhaps the only copy.
+/// All members' logs are damaged. A person has a backup that was copied while the server wrote, so
+/// its log ends too early. The files that were set aside are newer, and perhaps the only copy.
 #[test]
 fn a_backup_that_turns_out_damaged_costs_nothing_that_was_set_aside() {
     let mut ensemble = stopped();
@@ -128,8 +128,8 @@ fn a_backup_that_turns_out_damaged_costs_nothing_that_was_set_aside() {
     }
 }
 
-/// The files were copied one by one, so a log can end earlier than the marks beside it say. Without the marks, the
-/// copies count as far as they go.
+/// The files were copied one by one, so a log can end earlier than the marks beside it say. Without
+/// the marks, the copies count as far as they go.
 #[test]
 fn copies_that_were_made_while_the_members_ran_count_without_their_marks() {
     let backup = stopped();
@@ -179,7 +179,8 @@ fn damaged_files_are_removed_at_the_next_damage_once_a_leader_has_repaired_them(
     assert_eq!(damaged.map(|log| kept.contains(&log)), [false, true]);
 }
 
-/// A member found its files damaged at a start, and set them aside. They have the same origin as the backup.
+/// A member found its files damaged at a start, and set them aside. They have the same origin as
+/// the backup.
 #[test]
 fn a_backup_counts_that_was_copied_over_files_that_were_set_aside() {
     for log in [DATA, DATA_LOG] {
@@ -231,8 +232,8 @@ fn a_log_that_is_there_again_brings_back_only_what_was_set_aside_for_it() {
     assert_eq!(opened.replica.last_zxid(), Zxid(3 << 32 | 1));
 }
 
-/// Two of three disks were lost, and the third was believed to be. The other members have started again without data,
-/// in earlier epochs than the third had.
+/// Two of three disks were lost, and the third was believed to be. The other members have started
+/// again without data, in earlier epochs than the third had.
 #[test]
 fn a_member_that_returns_with_an_older_history_does_not_harm_the_others() {
     let mut ensemble = stopped();
@@ -320,7 +321,8 @@ fn a_backup_with_a_damaged_log_place_is_kept_beside_a_member_that_had_begun() {
     }
 }
 
-/// The only voter starts from its fourth snapshot, because the newer ones are damaged. A purge follows each start.
+/// The only voter starts from its fourth snapshot, because the newer ones are damaged. A purge
+/// follows each start.
 #[test]
 fn a_purge_keeps_the_last_snapshot_that_is_whole() {
     let mut ensemble = stopped();
@@ -343,7 +345,8 @@ fn a_purge_keeps_the_last_snapshot_that_is_whole() {
     }
 }
 
-/// Member 1 has started without the disk of its log. One person copies snapshots to it, and another one finds that disk.
+/// Member 1 has started without the disk of its log. One person copies snapshots to it, and another
+/// one finds that disk.
 #[test]
 fn a_backup_is_kept_when_a_missing_disk_comes_back() {
     let mut ensemble = stopped();
@@ -369,7 +372,8 @@ fn a_backup_is_kept_when_a_missing_disk_comes_back() {
     assert!(history(&backup).iter().all(|file| kept.contains(file)));
 }
 
-/// The server has once waited for a history, and has run as an observer without a disk since. Now it gets a vote.
+/// The server has once waited for a history, and has run as an observer without a disk since. Now
+/// it gets a vote.
 #[test]
 fn a_backup_is_kept_when_a_server_begins_to_keep_data() {
     let backup = stopped().members[&1].disk.clone();

@@ -40,14 +40,15 @@ const KINDS: [Kind; 8] = [
 /// Outcome of a case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Outcome {
-    /// The damage was where nobody reads: before the newest snapshot, or in the reserved space after the end. Nothing
-    /// was missing, and every member voted at once.
+    /// The damage was where nobody reads: before the newest snapshot, or in the reserved space
+    /// after the end. Nothing was missing, and every member voted at once.
     Harmless,
     /// The damage was found, and repaired from the member's own other files.
     RepairedByItself,
     /// The damage was found, and repaired by a leader.
     RepairedByLeader,
-    /// The damage was found on so many members that none of the others may lead. They wait, and say why.
+    /// The damage was found on so many members that none of the others may lead. They wait, and say
+    /// why.
     WaitsAndSaysWhy,
 }
 
@@ -264,7 +265,8 @@ fn play(world: &World, case: &Case) -> Option<Outcome> {
         .into_iter()
         .filter(|id| history_state(*id) != Some(HistoryState::Whole))
         .collect();
-    // A member that claims to be whole has everything it had: nothing was cut off for the leader to replace.
+    // A member that claims to be whole has everything it had: nothing was cut off for the leader to
+    // replace.
     for id in MEMBERS.into_iter().filter(|id| !lost.contains(id)) {
         let peer = &ensemble.running(id).unwrap().peer;
         let epochs = (peer.accepted_epoch(), peer.current_epoch());
@@ -325,7 +327,8 @@ fn waits(ensemble: &mut Ensemble, lost: &[i64], case: &Case) {
     }
 }
 
-/// Checks that the ensemble goes on, and that everything is there after all members have lost power.
+/// Checks that the ensemble goes on, and that everything is there after all members have lost
+/// power.
 fn survives_a_power_failure(ensemble: &mut Ensemble, case: &Case) {
     ensemble.write(100);
     for id in MEMBERS {

@@ -1,7 +1,8 @@
-//! Cleaning jobs and resets remove some of our small files and leave others, while a server runs or between its starts.
+//! Cleaning jobs and resets remove some of our small files and leave others, while a server runs or
+//! between its starts.
 //!
-//! [`Server::start`] is the judge. A server that starts has all its writes. One that does not has kept its files, says only what
-//! is true, and names a fix that works.
+//! [`Server::start`] is the judge. A server that starts has all its writes. One that does not has
+//! kept its files, says only what is true, and names a fix that works.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -163,7 +164,8 @@ impl Server {
         said.extend(checked.err().map(|error| error.to_string()));
         let case = format!("{case}, {:?}, {:?}:\n{said}", self.setup, self.disk.paths());
         self.check_truth(&said, &case);
-        // Nothing can miss data that has vanished with all notes. The only voter also goes on without its marks.
+        // Nothing can miss data that has vanished with all notes. The only voter also goes on
+        // without its marks.
         let has_marks = self.has(marks::FILE);
         let can_tell = has_marks || (self.setup.is_member && !self.paths(is_note).is_empty());
         let data = Vec::from_iter(self.paths(is_data).iter().map(|it| self.disk.content(it)));
@@ -249,7 +251,8 @@ impl Running {
     }
 }
 
-/// A server in its second life, with several log files. Its newest snapshot is of this life, or of the first.
+/// A server in its second life, with several log files. Its newest snapshot is of this life, or of
+/// the first.
 fn with_history(setup: Setup, has_recent_snapshot: bool) -> (Server, Running) {
     let (mut server, mut running) = Server::new(setup);
     running.snapshot();

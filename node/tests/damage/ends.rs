@@ -78,7 +78,8 @@ fn the_only_voter_begins_a_new_list_of_ends() {
     assert!(disk.content(&list()).is_some());
 }
 
-/// Only member 3 has logged a write. It is truncated, and later the file is replaced by a copy that still has it.
+/// Only member 3 has logged a write. It is truncated, and later the file is replaced by a copy that
+/// still has it.
 #[test]
 fn an_older_copy_of_a_log_file_does_not_bring_back_a_truncated_write() {
     let mut ensemble = stopped();
@@ -133,7 +134,8 @@ fn a_truncation_of_several_files_is_no_damage_whenever_the_power_fails() {
     assert!(has_finished);
 }
 
-/// Nothing is written after the truncation, so the file is the newest. With the copy, member 3 would win the next election.
+/// Nothing is written after the truncation, so the file is the newest. With the copy, member 3
+/// would win the next election.
 #[test]
 fn an_older_copy_of_the_newest_log_file_does_not_bring_back_a_truncated_write() {
     for (is_own_file, is_started_alone, is_moved) in [
@@ -176,7 +178,8 @@ fn an_older_copy_of_the_newest_log_file_does_not_bring_back_a_truncated_write() 
     }
 }
 
-/// Its open log file still takes a write, which member 3 commits only after member 1 has taken a snapshot.
+/// Its open log file still takes a write, which member 3 commits only after member 1 has taken a
+/// snapshot.
 #[test]
 fn a_snapshot_does_not_hide_that_all_files_were_removed_before_it() {
     let mut ensemble = without_member_2();
@@ -196,7 +199,8 @@ fn a_snapshot_does_not_hide_that_all_files_were_removed_before_it() {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// Member 1 has lost its disk, and its files are removed while it waits. It gets an old history, as from a deposed leader.
+/// Member 1 has lost its disk, and its files are removed while it waits. It gets an old history, as
+/// from a deposed leader.
 #[test]
 fn a_snapshot_from_a_leader_does_not_hide_that_all_files_were_removed_before_it() {
     let mut ensemble = without_member_2();

@@ -1,5 +1,5 @@
-//! Three members in one thread: the real core, the real storage code on simulated disks, and a network that delivers
-//! at once and in order.
+//! Three members in one thread: the real core, the real storage code on simulated disks, and a
+//! network that delivers at once and in order.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;

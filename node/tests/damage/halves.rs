@@ -30,7 +30,8 @@ fn an_old_log_does_not_count_because_the_log_place_of_the_snapshots_is_lost() {
     bring_back_an_old_log_without_the_note_in(DATA);
 }
 
-/// Within one epoch, member 1 starts without the disk of its log, is repaired, and acknowledges a write.
+/// Within one epoch, member 1 starts without the disk of its log, is repaired, and acknowledges a
+/// write.
 fn bring_back_an_old_log_without_the_note_in(dir: &str) {
     let mut ensemble = stopped();
     start(&mut ensemble, &MEMBERS);
@@ -74,8 +75,9 @@ fn snapshots_can_get_a_directory_of_their_own() {
     }
 }
 
-/// Member 1 misses an epoch, and stops when it has promised the next one. It starts without the disk of its snapshots. During
-/// its repair it crashes after the first flush of the log, before the marks know of it. One start later that disk is back.
+/// Member 1 misses an epoch, and stops when it has promised the next one. It starts without the
+/// disk of its snapshots. During its repair it crashes after the first flush of the log, before the
+/// marks know of it. One start later that disk is back.
 #[test]
 fn the_log_of_an_unfinished_repair_is_not_taken_back_with_the_old_one() {
     let mut ensemble = stopped();
@@ -113,8 +115,9 @@ fn the_log_of_an_unfinished_repair_is_not_taken_back_with_the_old_one() {
     has_all(&ensemble);
 }
 
-/// The disk of the snapshots was copied while member 1 waited for its first history, or for a repair. Now that copy is
-/// mounted. Its note says that nothing counts yet, but the log has been acknowledged since.
+/// The disk of the snapshots was copied while member 1 waited for its first history, or for a
+/// repair. Now that copy is mounted. Its note says that nothing counts yet, but the log has been
+/// acknowledged since.
 #[test]
 fn an_old_note_does_not_delete_a_log_that_was_completed_since() {
     let damaged = stopped();

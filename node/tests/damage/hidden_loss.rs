@@ -63,7 +63,8 @@ fn a_log_file_that_is_lost_together_with_the_list_of_ends_is_missed() {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// Member 1 has lost its disk. It gets an old history, as from a leader that has not noticed its successor yet.
+/// Member 1 has lost its disk. It gets an old history, as from a leader that has not noticed its
+/// successor yet.
 pub(crate) fn with_a_note_lost_during_a_repair() -> Ensemble {
     let mut ensemble = without_member_2();
     [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
@@ -143,7 +144,8 @@ fn after_a_power_failure() -> (Ensemble, PathBuf) {
     (ensemble, old)
 }
 
-/// Member 1 begins with files that have no notes, as from a backup or from Apache's server, and runs for a while.
+/// Member 1 begins with files that have no notes, as from a backup or from Apache's server, and
+/// runs for a while.
 fn take_over_files(ensemble: &mut Ensemble) {
     crash_all(ensemble);
     lose_all(ensemble, "zookeeper-node.");
@@ -170,7 +172,8 @@ fn a_snapshot_that_is_older_than_the_notes_is_missed() {
     has_all(&ensemble);
 }
 
-/// Only member 1 logs a write, and the others elect a leader without it. It has started again, and will have to truncate.
+/// Only member 1 logs a write, and the others elect a leader without it. It has started again, and
+/// will have to truncate.
 fn prepare_truncation(ensemble: &mut Ensemble) {
     [2, 3].into_iter().for_each(|id| hang_log(ensemble, id));
     ensemble.write(10);
@@ -209,8 +212,8 @@ fn a_truncation_does_not_hide_that_a_log_file_is_lost() {
     has_all(&ensemble);
 }
 
-/// Kills member 1 after each operation of `save` in turn, which stores a tree that is ahead of its log. Then the power
-/// fails after each operation of the next start.
+/// Kills member 1 after each operation of `save` in turn, which stores a tree that is ahead of its
+/// log. Then the power fails after each operation of the next start.
 fn survives_a_kill_and_a_power_failure(save: fn(&store::Opened, &mut store::Opened) -> bool) {
     let open = |disk: &SimDisk| {
         let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
@@ -318,8 +321,8 @@ fn any_note_that_is_left_shows_that_the_marks_are_lost() {
     }
 }
 
-/// Members 1 and 3 acknowledge three more writes, and the power fails. `damage` gets the log of member 1, and the
-/// offsets of these records.
+/// Members 1 and 3 acknowledge three more writes, and the power fails. `damage` gets the log of
+/// member 1, and the offsets of these records.
 fn is_noticed_after_a_power_failure(damage: fn(&mut Vec<u8>, [usize; 3])) {
     let mut ensemble = without_member_2();
     let disk = ensemble.members[&1].disk.clone();
@@ -370,7 +373,8 @@ fn a_log_file_with_the_content_of_the_next_one_is_missed() {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// Member 2 lacks writes, and would win with that epoch. Apache's server writes its epochs without a newline.
+/// Member 2 lacks writes, and would win with that epoch. Apache's server writes its epochs without
+/// a newline.
 #[test]
 fn a_damaged_epoch_file_is_not_taken_for_the_work_of_apache() {
     let mut ensemble = without_member_2();
@@ -383,7 +387,8 @@ fn a_damaged_epoch_file_is_not_taken_for_the_work_of_apache() {
     has_all(&ensemble);
 }
 
-/// The snapshot has all that the marks know of, but not the writes that were in flight when it was taken.
+/// The snapshot has all that the marks know of, but not the writes that were in flight when it was
+/// taken.
 fn with_a_log_file_lost_behind_a_snapshot() -> Ensemble {
     let mut ensemble = without_member_2();
     let all = ensemble.acknowledged.len() + 2;
@@ -406,8 +411,8 @@ fn a_snapshot_does_not_hide_that_the_newest_log_file_is_lost() {
     nothing_is_lost_if_member_3_is_late(&mut with_a_log_file_lost_behind_a_snapshot());
 }
 
-/// These are the options of a single voter that has not saved the commit of a reconfiguration. Without the end of its
-/// log, it would lead alone beside the new voters.
+/// These are the options of a single voter that has not saved the commit of a reconfiguration.
+/// Without the end of its log, it would lead alone beside the new voters.
 #[test]
 fn a_voter_that_was_adding_the_others_misses_its_newest_log_file() {
     let ensemble = with_a_log_file_lost_behind_a_snapshot();
@@ -493,7 +498,8 @@ fn an_outdated_list_of_ends_does_not_hide_that_a_log_file_is_cut_off() {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// A server that cannot truncate its log loads its files again, and from then on votes with what it has found.
+/// A server that cannot truncate its log loads its files again, and from then on votes with what it
+/// has found.
 #[test]
 fn damaged_marks_do_not_hide_a_lost_log_file_from_a_running_server() {
     let damages: [fn(&SimDisk, &Path); 3] = [
@@ -527,7 +533,8 @@ fn damaged_marks_do_not_hide_a_lost_log_file_from_a_running_server() {
     }
 }
 
-/// Apache's server can take a snapshot with a write that is never committed. The notes say nothing of the log before it.
+/// Apache's server can take a snapshot with a write that is never committed. The notes say nothing
+/// of the log before it.
 #[test]
 fn a_truncation_does_not_go_back_to_log_files_that_were_never_checked() {
     let (mut ensemble, old) = after_a_power_failure();

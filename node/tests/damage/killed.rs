@@ -1,4 +1,5 @@
-//! The process is killed, and the power fails during its next start. That start has seen what was never flushed.
+//! The process is killed, and the power fails during its next start. That start has seen what was
+//! never flushed.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Damage of every kind to every file, in an ensemble of three. It is found, and either repaired from the other
-//! members or reported. Acknowledged data is never missing without a message.
+//! Damage of every kind to every file, in an ensemble of three. It is found, and either repaired
+//! from the other members or reported. Acknowledged data is never missing without a message.
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 

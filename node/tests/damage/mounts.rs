@@ -1,4 +1,5 @@
-//! Disks that are whole but in the wrong place: not mounted for a while, or mounted on another member.
+//! Disks that are whole but in the wrong place: not mounted for a while, or mounted on another
+//! member.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -56,7 +57,8 @@ pub(crate) fn has_all(ensemble: &Ensemble) {
     }
 }
 
-/// A server can start without the disk of its snapshots if `myid` need not be there (`--id`), as in a container.
+/// A server can start without the disk of its snapshots if `myid` need not be there (`--id`), as in
+/// a container.
 #[test]
 fn disks_that_were_not_mounted_at_one_start_are_there_at_the_next() {
     for dir in [DATA_LOG, DATA] {
@@ -143,7 +145,8 @@ fn a_disk_that_comes_back_does_not_make_a_member_forget_its_promise() {
     }
 }
 
-/// The disk is almost full when a member begins, so the note about its log does not fit. Soon there is room again.
+/// The disk is almost full when a member begins, so the note about its log does not fit. Soon there
+/// is room again.
 #[test]
 fn a_log_that_is_missing_is_noticed_though_the_disk_was_full_once() {
     for left in (0..4_000).step_by(100) {
@@ -204,7 +207,8 @@ fn a_member_without_marks_gets_new_ones_whenever_the_power_fails() {
     starts_whole_whenever_the_power_fails(&ensemble);
 }
 
-/// The log has moved without its marks. Nothing was written in the last epoch, so only the epoch files know of it.
+/// The log has moved without its marks. Nothing was written in the last epoch, so only the epoch
+/// files know of it.
 #[test]
 fn new_marks_agree_with_the_epoch_files_whenever_the_power_fails() {
     let mut ensemble = stopped();
@@ -299,7 +303,8 @@ fn a_log_from_an_older_copy_is_noticed() {
     assert!(!leads, "only 3 has what was written last");
 }
 
-/// The log moves to a directory of its own and back, several times. A person moves only the log files.
+/// The log moves to a directory of its own and back, several times. A person moves only the log
+/// files.
 #[test]
 fn log_files_that_are_moved_to_another_directory_and_back_are_whole() {
     let disk = SimDisk::new();
@@ -356,7 +361,8 @@ pub(crate) fn live(disk: &SimDisk, log: &str, writes: bool) {
     log.close().unwrap();
 }
 
-/// A container gets a new empty directory at each start, so the note of the first one is gone at the second.
+/// A container gets a new empty directory at each start, so the note of the first one is gone at
+/// the second.
 #[test]
 fn disks_that_were_not_mounted_at_several_starts_are_there_at_the_next() {
     for dir in [DATA_LOG, DATA] {
@@ -380,7 +386,8 @@ fn disks_that_were_not_mounted_at_several_starts_are_there_at_the_next() {
     }
 }
 
-/// A person copies the log files to a new `dataLogDir`. Later in the same epoch, the old `zoo.cfg` is back.
+/// A person copies the log files to a new `dataLogDir`. Later in the same epoch, the old `zoo.cfg`
+/// is back.
 #[test]
 fn the_directory_that_a_log_was_copied_from_is_an_older_copy() {
     let disk = stopped().members[&1].disk.clone();

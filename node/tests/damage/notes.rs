@@ -54,7 +54,8 @@ fn a_lost_or_damaged_log_place_does_not_hide_an_unfinished_repair() {
     }
 }
 
-/// Member 1 starts without the disk of its snapshots, is repaired, and acknowledges a write. Then that disk is back.
+/// Member 1 starts without the disk of its snapshots, is repaired, and acknowledges a write. Then
+/// that disk is back.
 #[test]
 fn lost_marks_do_not_bring_back_the_log_from_before_a_repair() {
     let mut ensemble = stopped();
@@ -75,8 +76,8 @@ fn lost_marks_do_not_bring_back_the_log_from_before_a_repair() {
     assert!(!leads, "only 3 has what was written last");
 }
 
-/// The power fails when member 2 has promised epoch 3 and logged a part of epoch 2. That undoes the last renaming of
-/// `currentEpoch.tmp`, in which a flipped bit then turns 1 into 3.
+/// The power fails when member 2 has promised epoch 3 and logged a part of epoch 2. That undoes the
+/// last renaming of `currentEpoch.tmp`, in which a flipped bit then turns 1 into 3.
 #[test]
 fn a_damaged_temporary_epoch_file_wins_no_election() {
     let mut ensemble = without_member_2();
@@ -103,7 +104,8 @@ fn a_damaged_temporary_epoch_file_wins_no_election() {
     has_all(&ensemble);
 }
 
-/// The lost file may hold the reconfiguration. Without it, this server would lead alone beside the new voters.
+/// The lost file may hold the reconfiguration. Without it, this server would lead alone beside the
+/// new voters.
 #[test]
 fn a_voter_that_was_adding_the_others_misses_its_notes() {
     for note in [marks::FILE, log_ends::FILE] {
@@ -169,8 +171,8 @@ fn the_log_is_not_deleted_for_an_older_snapshot_under_the_name_of_a_new_history(
     assert!(disk.paths().iter().any(|path| disk.content(path) == log));
 }
 
-/// Member 1 was repaired long ago. It starts without the disk of its snapshots, and the power fails while it sets the log
-/// aside. Then that disk is back, with the note of the old repair.
+/// Member 1 was repaired long ago. It starts without the disk of its snapshots, and the power fails
+/// while it sets the log aside. Then that disk is back, with the note of the old repair.
 #[test]
 fn the_note_of_an_old_repair_does_not_delete_a_log_that_was_set_aside_later() {
     let mut ensemble = stopped();

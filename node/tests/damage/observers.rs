@@ -15,7 +15,8 @@ use crate::damage::setups::start;
 
 const ALL: [i64; 4] = [1, 2, 3, OBSERVER];
 
-/// The voters are restored from backups of epoch 1, and begin epoch 2. The observer has followed epoch 4.
+/// The voters are restored from backups of epoch 1, and begin epoch 2. The observer has followed
+/// epoch 4.
 #[test]
 fn an_observer_follows_voters_that_have_begun_again_in_an_earlier_epoch() {
     let mut ensemble = Ensemble::on(ALL.map(|id| (id, SimDisk::new())).into(), Vec::new());

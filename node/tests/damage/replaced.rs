@@ -1,4 +1,5 @@
-//! Members whose disk is lost, and on whose new disk a server has run before they return to their ensemble.
+//! Members whose disk is lost, and on whose new disk a server has run before they return to their
+//! ensemble.
 
 use std::path::Path;
 
@@ -14,7 +15,8 @@ use crate::damage::setups::{
     emptied_while_running, nothing_is_lost_if_member_3_is_late, start, without_member_2,
 };
 
-/// Members 1 and 3 have acknowledged writes that member 2 lacks. All are stopped, and member 1 has got this disk.
+/// Members 1 and 3 have acknowledged writes that member 2 lacks. All are stopped, and member 1 has
+/// got this disk.
 fn replaced_by(disk: SimDisk) -> Ensemble {
     let mut ensemble = without_member_2();
     [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
@@ -36,7 +38,8 @@ fn unused_by_apache(epochs: &[(&str, &str)]) -> SimDisk {
     disk
 }
 
-/// It ran standalone, as a package starts it; or as a member that found no leader, or got nothing from one.
+/// It ran standalone, as a package starts it; or as a member that found no leader, or got nothing
+/// from one.
 #[test]
 fn the_empty_snapshot_of_an_apache_server_is_no_history() {
     let of_member = |promised| [("acceptedEpoch", promised), ("currentEpoch", "0")];
@@ -79,7 +82,8 @@ fn a_promise_does_not_make_a_standalone_server_a_member() {
     nothing_is_lost_after_a_promise(replaced_by(alone::used()));
 }
 
-/// Members 2 and 3 elect 3, and member 1 promises to follow it. The power fails before anyone has got its history.
+/// Members 2 and 3 elect 3, and member 1 promises to follow it. The power fails before anyone has
+/// got its history.
 fn nothing_is_lost_after_a_promise(mut ensemble: Ensemble) {
     [2, 3].into_iter().for_each(|id| ensemble.start(id));
     let slow = ensemble.members.get_mut(&2).unwrap().running.as_mut();
@@ -98,7 +102,8 @@ fn nothing_is_lost_after_a_promise(mut ensemble: Ensemble) {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// Member 3 has the data of a standalone server, and member 1 is declared new. None has been started yet.
+/// Member 3 has the data of a standalone server, and member 1 is declared new. None has been
+/// started yet.
 fn about_to_begin_with_standalone_data() -> Ensemble {
     let ensemble = Ensemble::new();
     (0..6).for_each(|_| alone::write_alone(&ensemble.members[&3].disk));
@@ -106,7 +111,8 @@ fn about_to_begin_with_standalone_data() -> Ensemble {
     ensemble
 }
 
-/// Member 2 has only the data with which the ensemble began. Its zxids are those of any standalone server.
+/// Member 2 has only the data with which the ensemble began. Its zxids are those of any standalone
+/// server.
 #[test]
 fn a_promise_does_not_make_another_standalone_server_a_founder() {
     let mut ensemble = about_to_begin_with_standalone_data();
@@ -138,7 +144,8 @@ fn a_standalone_server_becomes_an_ensemble_whenever_the_power_fails() {
     assert!(has_finished);
 }
 
-/// Member 3 leads and is suspended. The others go on without it. When it wakes, it reaches only the new member 1.
+/// Member 3 leads and is suspended. The others go on without it. When it wakes, it reaches only the
+/// new member 1.
 #[test]
 fn a_standalone_server_gives_a_deposed_leader_no_quorum() {
     let mut ensemble = stopped();
@@ -160,7 +167,8 @@ fn a_standalone_server_gives_a_deposed_leader_no_quorum() {
     has_all(&ensemble);
 }
 
-/// The files are removed while member 1 runs, and its next election writes the epochs again. Then a package starts Apache's server.
+/// The files are removed while member 1 runs, and its next election writes the epochs again. Then a
+/// package starts Apache's server.
 #[test]
 fn a_new_history_of_apache_does_not_count_with_our_epochs() {
     for writes in [0, 3] {

@@ -35,7 +35,8 @@ pub(crate) fn nothing_is_lost_if_member_3_is_late(ensemble: &mut Ensemble) {
     has_all(ensemble);
 }
 
-/// Members 1 and 3 have written in two epochs without member 2. Returns the disk of member 1, and its log file of the first one.
+/// Members 1 and 3 have written in two epochs without member 2. Returns the disk of member 1, and
+/// its log file of the first one.
 pub(crate) fn two_epochs_without_member_2() -> (Ensemble, SimDisk, PathBuf) {
     let mut ensemble = without_member_2();
     let disk = ensemble.members[&1].disk.clone();
@@ -46,7 +47,8 @@ pub(crate) fn two_epochs_without_member_2() -> (Ensemble, SimDisk, PathBuf) {
     (ensemble, disk, old)
 }
 
-/// All files of member 1 were removed while it ran without member 2. After another election, all have stopped.
+/// All files of member 1 were removed while it ran without member 2. After another election, all
+/// have stopped.
 pub(crate) fn emptied_while_running() -> Ensemble {
     let mut ensemble = without_member_2();
     let disk = ensemble.members[&1].disk.clone();

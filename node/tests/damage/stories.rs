@@ -65,7 +65,8 @@ fn a_person_can_say_that_an_empty_member_is_new() {
     assert!(ensemble.run(5_000, Ensemble::is_settled));
 }
 
-/// The member was waiting for the others when it was declared new. They came before it was started again.
+/// The member was waiting for the others when it was declared new. They came before it was started
+/// again.
 #[test]
 fn a_member_that_was_called_new_too_early_is_not_new_when_its_data_are_gone() {
     let mut ensemble = started(&[1]);
@@ -211,7 +212,8 @@ fn a_log_file_that_is_lost_while_a_member_runs_is_missed_at_its_next_start() {
     assert_eq!(ensemble.missing(1), Vec::<&String>::new());
 }
 
-/// The member's log was not flushed up to there when the power failed, and the next epoch leaves no gap in the zxids.
+/// The member's log was not flushed up to there when the power failed, and the next epoch leaves no
+/// gap in the zxids.
 #[test]
 fn a_snapshot_that_alone_held_the_end_of_an_epoch_is_missed() {
     let mut ensemble = running();
@@ -240,7 +242,8 @@ fn a_snapshot_that_alone_held_the_end_of_an_epoch_is_missed() {
     assert_eq!(ensemble.missing(1), Vec::<&String>::new());
 }
 
-/// All members are writing the same records, and any sectors of them may be on disk. Nobody has lost anything.
+/// All members are writing the same records, and any sectors of them may be on disk. Nobody has
+/// lost anything.
 #[test]
 fn a_power_failure_of_all_members_takes_no_votes() {
     for seed in 0..200 {
@@ -301,8 +304,9 @@ fn an_older_snapshot_under_the_name_of_a_newer_one_is_passed_over() {
     assert_eq!(ensemble.missing(1), Vec::<&String>::new());
 }
 
-/// Servers 1, 2 and 3 write `first` times. Then server 3 is down, and servers 1 and 2 are emptied on purpose. They begin a
-/// second history in the same epoch, with the same zxids, and write `second` times.
+/// Servers 1, 2 and 3 write `first` times. Then server 3 is down, and servers 1 and 2 are emptied
+/// on purpose. They begin a second history in the same epoch, with the same zxids, and write
+/// `second` times.
 fn begun_twice(first: usize, second: usize) -> Ensemble {
     let mut ensemble = running();
     (0..first).for_each(|_| ensemble.write(10));
@@ -321,8 +325,8 @@ fn begun_twice(first: usize, second: usize) -> Ensemble {
 
 #[test]
 fn a_member_with_the_history_before_the_last_beginning_gets_the_new_one_as_a_whole() {
-    // The old history ends within the new one, or goes on after it. In the last case, server 3 no longer has the
-    // transaction in memory to which it should truncate its log.
+    // The old history ends within the new one, or goes on after it. In the last case, server 3 no
+    // longer has the transaction in memory to which it should truncate its log.
     for (first, second) in [(1, 1), (3, 3), (3, 5), (3, 100), (5, 3), (50, 3)] {
         let mut ensemble = begun_twice(first, second);
         ensemble.start(3);
@@ -340,7 +344,8 @@ fn a_member_with_the_history_before_the_last_beginning_gets_the_new_one_as_a_who
     }
 }
 
-/// As before, but servers 1 and 2 were started again, and their snapshots end where the new history does.
+/// As before, but servers 1 and 2 were started again, and their snapshots end where the new history
+/// does.
 #[test]
 fn a_member_with_the_history_before_the_last_beginning_is_known_after_a_restart() {
     for (first, second) in [(3, 3), (5, 3), (50, 3)] {
@@ -363,7 +368,8 @@ fn a_member_with_the_history_before_the_last_beginning_is_known_after_a_restart(
     }
 }
 
-/// As before, but the leader got the new history as a snapshot, so it has no transaction to compare.
+/// As before, but the leader got the new history as a snapshot, so it has no transaction to
+/// compare.
 #[test]
 fn a_leader_that_cannot_compare_histories_sends_its_own_as_a_whole() {
     let mut ensemble = begun_twice(5, 3);
@@ -384,8 +390,8 @@ fn a_leader_that_cannot_compare_histories_sends_its_own_as_a_whole() {
     assert!(ensemble.run(60_000, Ensemble::is_settled), "a mixture");
 }
 
-/// Votes cannot tell the two histories apart: the longer one wins, or that of server 3 if both are equally long. So the new
-/// history can be lost, but they are never mixed.
+/// Votes cannot tell the two histories apart: the longer one wins, or that of server 3 if both are
+/// equally long. So the new history can be lost, but they are never mixed.
 #[test]
 fn two_histories_that_compete_in_an_election_are_not_mixed() {
     for (first, second, winner) in [(3, 3, 10), (5, 3, 10), (50, 3, 10), (3, 5, 20)] {

@@ -40,7 +40,8 @@ fn a_snapshot_for_apache_hides_a_write_that_was_never_committed() {
     nothing_is_replayed_after_apache(ensemble, &kept);
 }
 
-/// Member 1 has not applied the end of its history when it leads. Apache's server calls while member 2 flushes that end.
+/// Member 1 has not applied the end of its history when it leads. Apache's server calls while
+/// member 2 flushes that end.
 #[test]
 fn a_leader_that_is_not_established_leaves_apache_no_write_that_was_never_committed() {
     let mut ensemble = stopped();
@@ -69,7 +70,8 @@ fn a_leader_that_is_not_established_leaves_apache_no_write_that_was_never_commit
     nothing_is_replayed_after_apache(ensemble, &kept);
 }
 
-/// Apache's server has `kept` its log when it got a snapshot. A start replays whatever follows the name of that snapshot.
+/// Apache's server has `kept` its log when it got a snapshot. A start replays whatever follows the
+/// name of that snapshot.
 fn nothing_is_replayed_after_apache(mut ensemble: Ensemble, kept: &SimDisk) {
     let disk = ensemble.members[&3].disk.clone();
     assert!(ensemble.run(60_000, |e| e.running(3).unwrap().peer.is_serving()));

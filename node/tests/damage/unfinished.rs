@@ -1,4 +1,5 @@
-//! Work that a server left unfinished, and directories that were used in another way before its next start.
+//! Work that a server left unfinished, and directories that were used in another way before its
+//! next start.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -53,7 +54,8 @@ fn join_as_apache(disk: &SimDisk) {
     assert!(disk.rot(&path, |text| assert_eq!(text.pop(), Some(b'\n'))));
 }
 
-/// Returns the disk of member 1, and a copy of it that crashed in an installation before the last write.
+/// Returns the disk of member 1, and a copy of it that crashed in an installation before the last
+/// write.
 fn with_an_old_installation() -> (Ensemble, SimDisk, SimDisk) {
     let mut ensemble = without_member_2();
     let disk = ensemble.members[&1].disk.clone();
@@ -83,8 +85,8 @@ fn an_installation_that_began_after_apache_had_run_is_finished() {
     assert_eq!(opened.history_state, HistoryState::Whole);
 }
 
-/// The power fails as member 1 begins to take its log back. Then the disk of the snapshots is missing again, and the
-/// member is repaired. At last that disk returns with its note.
+/// The power fails as member 1 begins to take its log back. Then the disk of the snapshots is
+/// missing again, and the member is repaired. At last that disk returns with its note.
 #[test]
 fn an_old_note_does_not_take_files_back_over_a_newer_log() {
     let mut ensemble = stopped();
@@ -107,7 +109,8 @@ fn an_old_note_does_not_take_files_back_over_a_newer_log() {
     assert!(paths.is_empty(), "changed: {paths:?}");
 }
 
-/// All members start twice without the disk of their snapshots. The first start ends when the log is set aside.
+/// All members start twice without the disk of their snapshots. The first start ends when the log
+/// is set aside.
 #[test]
 fn members_whose_logs_are_set_aside_do_not_begin_a_new_ensemble() {
     let mut ensemble = stopped();
@@ -157,8 +160,9 @@ fn a_lost_epoch_file_does_not_let_an_old_installation_delete_what_apache_has_ack
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// Member 1 starts without the disk of its snapshots. That disk is back, and the power fails as the log is about to be taken
-/// back. Apache's server gets what follows the snapshot, and logs it under the name of a file that is still set aside.
+/// Member 1 starts without the disk of its snapshots. That disk is back, and the power fails as the
+/// log is about to be taken back. Apache's server gets what follows the snapshot, and logs it under
+/// the name of a file that is still set aside.
 #[test]
 fn an_old_note_does_not_take_files_back_over_the_log_of_apache() {
     let mut ensemble = without_member_2();
@@ -194,7 +198,8 @@ fn an_old_note_does_not_take_files_back_over_the_log_of_apache() {
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
-/// True if Apache's server finds a finished snapshot of `zxid`. It ignores what follows the second dot of a name.
+/// True if Apache's server finds a finished snapshot of `zxid`. It ignores what follows the second
+/// dot of a name.
 fn apache_finds(disk: &SimDisk, zxid: Zxid) -> bool {
     let hex = format!("{:x}", zxid.0);
     disk.paths().iter().any(|path| {
@@ -204,9 +209,9 @@ fn apache_finds(disk: &SimDisk, zxid: Zxid) -> bool {
     })
 }
 
-/// Member 1 saves a tree that is ahead of its log, at the end of an epoch, and the power fails. Apache's server starts from that
-/// snapshot if it finds it, and logs the next epoch. Then our server is back. Before that, `damage` gets the disk, and one
-/// with a later snapshot.
+/// Member 1 saves a tree that is ahead of its log, at the end of an epoch, and the power fails.
+/// Apache's server starts from that snapshot if it finds it, and logs the next epoch. Then our
+/// server is back. Before that, `damage` gets the disk, and one with a later snapshot.
 fn interrupt_a_snapshot_before_apache(
     save: fn(&Opened, &mut Opened) -> Result<(), StorageError>,
     damage: fn(&SimDisk, &SimDisk),

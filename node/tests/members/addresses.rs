@@ -1,5 +1,5 @@
-//! Wildcards, NAT, IPv6, and names that resolve slowly, late, never or to several addresses. The tests supply the resolver, and
-//! all addresses are on loopback.
+//! Wildcards, NAT, IPv6, and names that resolve slowly, late, never or to several addresses. The
+//! tests supply the resolver, and all addresses are on loopback.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Write};
@@ -62,7 +62,8 @@ impl Dns {
     }
 }
 
-/// Prepares three servers that let in only each other. Server `me` lists server `id` at `host(me, id)`.
+/// Prepares three servers that let in only each other. Server `me` lists server `id` at
+/// `host(me, id)`.
 fn listed_at(host: impl Fn(usize, usize) -> String) -> Ensemble {
     let ensemble = Ensemble::prepared(3);
     for me in 1..=3 {
@@ -102,7 +103,8 @@ fn replace_leader(ensemble: &mut Ensemble) -> Duration {
     begun.elapsed()
 }
 
-/// The lookups that outlast the test show that nothing waits for one. `--nocapture` shows the times.
+/// The lookups that outlast the test show that nothing waits for one. `--nocapture` shows the
+/// times.
 #[test]
 fn a_killed_leader_is_replaced_whatever_dns_does() {
     for health in [
@@ -203,7 +205,8 @@ fn a_port_on_a_name_of_both_ip_versions_answers_on_version_4() {
     ensemble.wait_until_serving(1);
 }
 
-/// The test is server 1, and announces a wildcard or its address behind NAT. It observes, so server 2 calls only to call back.
+/// The test is server 1, and announces a wildcard or its address behind NAT. It observes, so server
+/// 2 calls only to call back.
 #[test]
 fn a_caller_is_called_back_where_it_is_listed() {
     let mut ensemble = Ensemble::prepared(3);
@@ -232,7 +235,8 @@ fn a_caller_is_called_back_where_it_is_listed() {
     }
 }
 
-/// With `reconfigEnabled`, the list of the first leader becomes everybody's, and its wildcard with it.
+/// With `reconfigEnabled`, the list of the first leader becomes everybody's, and its wildcard with
+/// it.
 #[test]
 fn servers_that_call_themselves_by_a_wildcard_rejoin_after_restarts() {
     let mut ensemble = listed_at(|me, id| match (me == id, id) {

@@ -174,7 +174,8 @@ fn a_dump_of_very_long_paths_is_refused() {
     assert!(ensemble.ask(1, "dump").starts_with("There are too many"));
 }
 
-/// All of them arrive in one turn of the server's thread. Made at once, their answers would take longer than followers wait.
+/// All of them arrive in one turn of the server's thread. Made at once, their answers would take
+/// longer than followers wait.
 #[test]
 fn a_burst_of_reports_leaves_time_for_everybody_else() {
     let ensemble = Ensemble::start_with(1, "maxClientCnxns=0\n");

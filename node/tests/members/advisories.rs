@@ -1,4 +1,5 @@
-//! The flaws of Apache's advisories, tried on a whole server. `docs/reference/advisories.md` names these tests.
+//! The flaws of Apache's advisories, tried on a whole server. `docs/reference/advisories.md` names
+//! these tests.
 
 use bytes::BytesMut;
 use node_client::{CreateMode, CreateOptions, op};
@@ -75,7 +76,8 @@ fn persistent_watches_tell_of_no_closed_node() {
     assert_eq!(events(&mut stranger), [open]);
 }
 
-/// All requests arrive together, so the leader checks the later ones while the first is not committed.
+/// All requests arrive together, so the leader checks the later ones while the first is not
+/// committed.
 #[test]
 fn a_new_acl_counts_before_it_is_committed() {
     let ensemble = Ensemble::start_with(1, WITH_ACLS);
@@ -155,7 +157,8 @@ fn no_quota_node_stops_a_server_or_its_next_start() {
     ];
     let mut client = ensemble.client(1);
     assert_eq!(client.create("/a").unwrap(), OK);
-    // Quotas on the root, on a missing node, on the quotas themselves, and below the nodes of another quota.
+    // Quotas on the root, on a missing node, on the quotas themselves, and below the nodes of
+    // another quota.
     let places = [
         "",
         "/a",

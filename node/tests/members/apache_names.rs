@@ -1,4 +1,5 @@
-//! Compares words, commands, JSON keys and metrics with those of Apache's server. `--nocapture` shows what is missing.
+//! Compares words, commands, JSON keys and metrics with those of Apache's server. `--nocapture`
+//! shows what is missing.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Reads that follow a write on the same connection. They wait for it, and hold back no later write.
+//! Reads that follow a write on the same connection. They wait for it, and hold back no later
+//! write.
 
 use std::thread;
 use std::time::Duration;
@@ -116,7 +117,8 @@ fn reads_with_long_paths_do_not_wait_in_memory() {
     assert!(sent < 10, "the server has taken {sent} MB");
 }
 
-/// A server with a small node `/a`, which becomes large as soon as the disk no longer hangs; and clients.
+/// A server with a small node `/a`, which becomes large as soon as the disk no longer hangs; and
+/// clients.
 fn with_growing_node(settings: &str, clients: usize) -> (Ensemble, Vec<Client>) {
     let ensemble = Ensemble::start_with(1, settings);
     let clients = (0..clients).map(|_| ensemble.client(1)).collect();

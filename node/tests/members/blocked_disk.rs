@@ -1,5 +1,5 @@
-//! Servers whose disks are full or hang. The tests show which clients are served, which server takes over, and that
-//! all servers go on without a restart.
+//! Servers whose disks are full or hang. The tests show which clients are served, which server
+//! takes over, and that all servers go on without a restart.
 
 use std::time::{Duration, Instant};
 
@@ -30,7 +30,8 @@ fn wait_for_disks(ensemble: &Ensemble) {
     );
 }
 
-/// Makes the leader's disk fail, and waits for another leader. Returns the old leader, and how long that took.
+/// Makes the leader's disk fail, and waits for another leader. Returns the old leader, and how long
+/// that took.
 fn hands_over(ensemble: &Ensemble, fail: impl Fn(usize)) -> (usize, Duration) {
     let old = ensemble.leader().unwrap();
     let other = old % 3 + 1;
@@ -98,7 +99,8 @@ fn a_follower_whose_disk_is_full_serves_until_it_is_dropped_and_again_when_there
         ensemble.ask(full, "mntr").contains("zk_disk_full\t1\n")
     });
     assert!(ensemble.ask(full, "srvr").contains("Disk is full\n"));
-    // It acknowledges nothing, so the leader drops it after syncLimit. Its clients should then go elsewhere.
+    // It acknowledges nothing, so the leader drops it after syncLimit. Its clients should then go
+    // elsewhere.
     assert!(client.answer().is_err());
     wait("it does not serve", || !ensemble.serves(full));
     assert_eq!(ensemble.leader(), Some(leader));
@@ -364,7 +366,8 @@ fn a_server_whose_disk_was_full_in_an_election_and_then_hangs_lets_its_clients_g
     ensemble.wait_until_serving(full);
 }
 
-/// The server cannot save the new epoch. The others go on without it, and hear nothing of its client.
+/// The server cannot save the new epoch. The others go on without it, and hear nothing of its
+/// client.
 #[test]
 fn a_server_whose_disk_hangs_in_an_election_answers_no_client_whose_session_has_ended() {
     let mut ensemble = Ensemble::start_with(5, "minSessionTimeout=400\n");

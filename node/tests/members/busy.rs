@@ -10,8 +10,9 @@ use node_core::proto::data::{Acl, AclList, Id, perms};
 use crate::ensemble::{Client, Ensemble};
 use crate::time::outlast;
 
-/// None of the writes needs another server before it is proposed, so the leader has work for seconds. With more than two
-/// processors, the clients have threads of their own, which give the leader more and more.
+/// None of the writes needs another server before it is proposed, so the leader has work for
+/// seconds. With more than two processors, the clients have threads of their own, which give the
+/// leader more and more.
 #[test]
 fn a_leader_that_gets_very_many_writes_at_once_goes_on_leading() {
     let ensemble = Ensemble::start_on(4, 3);
@@ -103,7 +104,8 @@ fn another_client_is_served(server: fn(usize) -> usize) {
     assert_eq!(ensemble.client(server).create("/first").unwrap(), 0);
 }
 
-/// The syncs of one follower are answered in order, and the first of them is behind all these writes.
+/// The syncs of one follower are answered in order, and the first of them is behind all these
+/// writes.
 #[test]
 fn a_sync_does_not_wait_for_all_costly_writes_before_the_sync_of_another() {
     const WRITES: usize = 300;
@@ -145,7 +147,8 @@ fn costly_check(client: &mut Client, node: usize) -> Request {
     Request::Check { path, version: -1 }
 }
 
-/// Half a million addresses took a release build 0.3 s, and each of 60 connections has its turn before the next client.
+/// Half a million addresses took a release build 0.3 s, and each of 60 connections has its turn
+/// before the next client.
 #[test]
 fn one_request_checks_only_so_many_addresses() {
     let ensemble = Ensemble::start_with(1, "skipACL=no\n");

@@ -120,7 +120,8 @@ fn a_wrong_password_ends_nobody_else_s_connection() {
     assert_eq!(client.create("/a").unwrap(), 0);
 }
 
-/// Reconnects with the password that Apache derives from the session's id. Returns true if the server accepts it.
+/// Reconnects with the password that Apache derives from the session's id. Returns true if the
+/// server accepts it.
 fn is_guessed(ensemble: &Ensemble, server: usize, session: &Session) -> bool {
     let password = session::apaches_password(session.id).to_vec().into();
     let guessed = Session {
@@ -164,7 +165,8 @@ fn a_half_closed_client_still_gets_the_answer_to_its_last_write() {
     assert!(client.answer().is_err(), "it is closed then");
 }
 
-/// The server was suspended. When it looks at the handshake, the client has long found another server.
+/// The server was suspended. When it looks at the handshake, the client has long found another
+/// server.
 #[test]
 fn a_handshake_abandoned_before_the_server_saw_it_takes_no_session() {
     let ensemble = Ensemble::start(3);
@@ -210,7 +212,8 @@ fn with_grace_a_session_outlives_its_timeout_after_its_server_has_gone() {
     assert_eq!(again.session.id, session.id);
 }
 
-/// The client has sent more requests at once than its server reads ahead, so its pings wait behind them.
+/// The client has sent more requests at once than its server reads ahead, so its pings wait behind
+/// them.
 #[test]
 fn a_client_that_slowly_reads_many_answers_keeps_its_session() {
     const TIMEOUT_MS: i32 = 2000;
@@ -258,7 +261,8 @@ fn a_client_that_slowly_reads_one_answer_keeps_its_session() {
     assert_eq!(same.session.id, client.session.id);
 }
 
-/// It reads nothing, and its pings come behind a request that is longer than what the server reads ahead.
+/// It reads nothing, and its pings come behind a request that is longer than what the server reads
+/// ahead.
 #[test]
 fn a_client_that_pings_behind_a_long_request_keeps_its_session() {
     const TIMEOUT_MS: i32 = 2000;

@@ -50,8 +50,8 @@ pub(crate) struct Server {
     running: Option<Running>,
 }
 
-/// Maximum number of ensembles that run at the same time. With more, a busy machine would delay servers so much that
-/// others give them up.
+/// Maximum number of ensembles that run at the same time. With more, a busy machine would delay
+/// servers so much that others give them up.
 const AT_A_TIME: usize = 3;
 
 static RUNNING: Mutex<usize> = Mutex::new(0);
@@ -311,7 +311,8 @@ impl Ensemble {
         self.call_back(id, &Session::NEW, false)
     }
 
-    /// Like `call`, with a session. If `held_back`, the handshake is sent only when the connection is closed.
+    /// Like `call`, with a session. If `held_back`, the handshake is sent only when the connection
+    /// is closed.
     pub(crate) fn call_back(&self, id: usize, session: &Session, held_back: bool) -> TcpStream {
         let mut stream = self.connect(id);
         set_tcp_cork(&stream, held_back).unwrap();

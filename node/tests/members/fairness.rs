@@ -96,7 +96,8 @@ fn short_writes_that_count_for_much_leave_the_room_for_small_ones_alone() {
     }
 }
 
-/// The last write of a pipeline can wait for a thousand rounds, and so for minutes. Each of these counts for 18 MB.
+/// The last write of a pipeline can wait for a thousand rounds, and so for minutes. Each of these
+/// counts for 18 MB.
 #[test]
 fn the_last_write_of_a_pipeline_does_not_take_the_room_for_first_writes() {
     let ensemble = Ensemble::start(1);

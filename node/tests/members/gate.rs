@@ -1,5 +1,5 @@
-//! Only the ensemble's servers get in at the quorum port and the election port. The members are at 127.0.0.1, and strangers call
-//! from another loopback address.
+//! Only the ensemble's servers get in at the quorum port and the election port. The members are at
+//! 127.0.0.1, and strangers call from another loopback address.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -31,7 +31,8 @@ fn is_answered(mut stream: TcpStream, bytes: &[u8]) -> bool {
     matches!(stream.read(&mut [0]), Ok(1))
 }
 
-/// Calls the leader's quorum port and the election port of server 1 as server `id`. Returns for each if it answers.
+/// Calls the leader's quorum port and the election port of server 1 as server `id`. Returns for
+/// each if it answers.
 pub(crate) fn answers(ensemble: &Ensemble, id: i64, from: Ipv4Addr) -> [bool; 2] {
     let id = ServerId(id);
     let mut learner = BytesMut::new();
@@ -109,7 +110,8 @@ fn silent_strangers_keep_no_server_out() {
     assert_eq!(answers(&ensemble, 99, HOME), [true; 2]);
 }
 
-/// Each server is listed with a second address of its machine. The system calls from the first, 127.0.0.1.
+/// Each server is listed with a second address of its machine. The system calls from the first,
+/// 127.0.0.1.
 #[test]
 fn servers_on_secondary_addresses_get_in() {
     for everywhere in [false, true] {
@@ -128,7 +130,8 @@ fn servers_on_secondary_addresses_get_in() {
     }
 }
 
-/// The member's greeting is late, as after a lost packet. A name is looked up when the first stranger calls.
+/// The member's greeting is late, as after a lost packet. A name is looked up when the first
+/// stranger calls.
 #[test]
 fn strangers_push_no_member_out_of_a_server_that_has_just_started() {
     for host in ["127.0.0.1", "localhost"] {

@@ -1,4 +1,5 @@
-//! What a server's machine does to it: a log that nobody reads, logrotate, and a job that removes old files.
+//! What a server's machine does to it: a log that nobody reads, logrotate, and a job that removes
+//! old files.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};

@@ -1,4 +1,5 @@
-//! The buffer of a large request must be freed when it no longer counts towards the memory of clients.
+//! The buffer of a large request must be freed when it no longer counts towards the memory of
+//! clients.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

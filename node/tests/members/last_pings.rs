@@ -7,8 +7,9 @@ use std::time::Duration;
 use crate::ensemble::Ensemble;
 use crate::time::outlast;
 
-/// The follower answers the client while it waits for its disk, and then the connection ends. The leader's pings have queued up
-/// before the news of that end. The answers to them must not tell the leader that the client was silent.
+/// The follower answers the client while it waits for its disk, and then the connection ends. The
+/// leader's pings have queued up before the news of that end. The answers to them must not tell the
+/// leader that the client was silent.
 #[test]
 fn a_follower_that_is_behind_reports_the_last_ping_of_a_closed_connection() {
     let ensemble = Ensemble::start(3);
@@ -24,7 +25,8 @@ fn a_follower_that_is_behind_reports_the_last_ping_of_a_closed_connection() {
     client.ping().unwrap();
     assert_eq!(client.answer().unwrap(), 0);
 
-    // When this session ends, the leader has just sent a ping, and only waits for the follower to end the other one.
+    // When this session ends, the leader has just sent a ping, and only waits for the follower to
+    // end the other one.
     assert!(silent.answer().is_err());
     // The follower may have closed the connection already.
     let _ = client.fall_silent();

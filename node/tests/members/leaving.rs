@@ -1,4 +1,5 @@
-//! A server that is told to stop leaves in order: first it is not ready, then its clients go, then it hands over.
+//! A server that is told to stop leaves in order: first it is not ready, then its clients go, then
+//! it hands over.
 
 use std::io::{ErrorKind, Read};
 use std::thread;
@@ -130,7 +131,8 @@ fn a_client_that_never_pauses_gets_an_answer_to_each_write_that_is_done() {
     assert!(!reader.exists(&format!("/{answered}")).unwrap());
 }
 
-/// The session of `silent` is a little younger, so it would end last if the leader knew nothing of the ping.
+/// The session of `silent` is a little younger, so it would end last if the leader knew nothing of
+/// the ping.
 #[test]
 fn the_leader_hears_of_a_ping_just_before_the_stop() {
     let mut ensemble = Ensemble::start(3);

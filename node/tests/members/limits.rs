@@ -160,7 +160,8 @@ fn the_connection_that_holds_most_is_closed_and_the_others_are_served() {
     let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=1\n");
     let mut modest = ensemble.client(1);
     modest.create("/a").unwrap();
-    // Each asks for 4 MB three times, and reads nothing. The system's buffers can take one whole answer, and the server holds the rest.
+    // Each asks for 4 MB three times, and reads nothing. The system's buffers can take one whole
+    // answer, and the server holds the rest.
     let mut greedy: Vec<Client> = (0..10).map(|_| ensemble.client(1)).collect();
     for client in &mut greedy {
         client.send_often(&read_often(400), 3).unwrap();
@@ -227,7 +228,8 @@ fn read_answers_and_fired_watches_free_their_memory() {
     wait("nothing is held", is_free);
 }
 
-/// Writes in flight have a limit for all clients together. Above it, each client may still have one.
+/// Writes in flight have a limit for all clients together. Above it, each client may still have
+/// one.
 #[test]
 fn writes_that_nobody_can_read_leave_room_for_others() {
     let ensemble = Ensemble::start(1);
@@ -262,7 +264,8 @@ fn create(path: String) -> Request {
     })
 }
 
-/// A search takes longer the more nodes there are. A short frame asks for it, and thousands can arrive at once.
+/// A search takes longer the more nodes there are. A short frame asks for it, and thousands can
+/// arrive at once.
 #[test]
 fn clients_that_search_many_nodes_again_and_again_do_not_block_others() {
     const TIMES: usize = 2_000;
@@ -386,7 +389,8 @@ fn the_watches_of_a_closed_connection_are_removed_in_parts() {
     wait("nothing is left", || left() == 0);
 }
 
-/// Requests that wait for their commits have a limit, with some more room for each connection's first.
+/// Requests that wait for their commits have a limit, with some more room for each connection's
+/// first.
 #[test]
 fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
     const TIMES: usize = 200;

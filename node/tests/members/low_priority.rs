@@ -7,7 +7,8 @@ use node_core::proto::client::Request;
 use crate::ensemble::{Client, Ensemble};
 use crate::turns::create;
 
-/// A server whose root has so many children that their list is refused at its very end, if clients have little memory.
+/// A server whose root has so many children that their list is refused at its very end, if clients
+/// have little memory.
 fn with_a_long_list(settings: &str) -> Ensemble {
     let ensemble = Ensemble::start_with(1, &format!("maxClientCnxns=0\n{settings}"));
     let mut filler = ensemble.client(1);
@@ -28,7 +29,8 @@ fn clients(ensemble: &Ensemble, count: usize) -> Vec<Client> {
     (0..count).map(|_| ensemble.client(1)).collect()
 }
 
-/// More and more clients ask for the list, until the line takes longer than the session may be silent.
+/// More and more clients ask for the list, until the line takes longer than the session may be
+/// silent.
 #[test]
 fn a_client_keeps_its_session_while_its_request_waits() {
     const TIMEOUT: Duration = Duration::from_secs(1);
@@ -59,7 +61,8 @@ fn a_connection_that_is_closed_for_its_memory_leaves_the_line() {
     for (client, bytes) in large.iter_mut().zip([900_000, 300_000]) {
         let (path, watch) = (format!("/{}", "x".repeat(bytes)), false);
         client.send(&Request::Exists { path, watch }).unwrap();
-        // Each answer takes a turn of the line. So the first request has arrived before the second begins.
+        // Each answer takes a turn of the line. So the first request has arrived before the second
+        // begins.
         for mut earlier in busy.drain(..40) {
             earlier.answer().unwrap();
         }

@@ -52,7 +52,8 @@ pub(crate) fn offer(client: &mut Client, request: &Request, times: usize) {
     assert!(client.hears_nothing_for(Duration::from_secs(1)));
 }
 
-/// Each request of 9 kB becomes a proposal of 500 kB. The disk hangs only so that they can be counted.
+/// Each request of 9 kB becomes a proposal of 500 kB. The disk hangs only so that they can be
+/// counted.
 #[test]
 fn a_write_counts_with_the_identities_that_its_acl_will_get() {
     let ensemble = Ensemble::start(1);
@@ -176,7 +177,8 @@ fn many_clients_with_one_large_write_each_wait_for_room_and_a_small_write_does_n
     }
 }
 
-/// The factors were measured with a release build. It reached 612 MiB while clients set watches and wrote one node.
+/// The factors were measured with a release build. It reached 612 MiB while clients set watches and
+/// wrote one node.
 #[test]
 fn waiting_writes_leave_a_server_of_512_mib_room_for_watches() {
     const MEMORY: usize = 512 * 1024 * 1024;
@@ -233,7 +235,8 @@ fn the_identities_of_a_connection_count() {
     assert!(counted >= Some(150_000), "{counted:?}");
 }
 
-/// Each arrives in a few bytes, and took about 300 in a release build. Closed connections can leave millions of them behind.
+/// Each arrives in a few bytes, and took about 300 in a release build. Closed connections can leave
+/// millions of them behind.
 #[test]
 fn a_tiny_write_counts_with_its_places_in_the_queues() {
     let ensemble = Ensemble::start(1);

@@ -1,4 +1,5 @@
-//! The memory for clients follows the limit of the server's control group. Its files are on the simulated disk.
+//! The memory for clients follows the limit of the server's control group. Its files are on the
+//! simulated disk.
 
 use std::path::Path;
 

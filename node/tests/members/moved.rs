@@ -2,7 +2,8 @@
 
 use crate::ensemble::{Ensemble, wait};
 
-/// Each server has a new `zoo.cfg`. The last reconfiguration, which is part of the data, names the old machines.
+/// Each server has a new `zoo.cfg`. The last reconfiguration, which is part of the data, names the
+/// old machines.
 #[test]
 fn an_ensemble_that_was_moved_finds_itself_by_its_new_files() {
     let mut ensemble = Ensemble::start(3);
@@ -32,7 +33,8 @@ fn an_ensemble_that_was_moved_finds_itself_when_wrong_addresses_are_corrected() 
     (1..=3).for_each(|id| ensemble.wait_until_serving(id));
 }
 
-/// The other servers are lost for good, with their disks. A list with a newer version replaces that of the history.
+/// The other servers are lost for good, with their disks. A list with a newer version replaces that
+/// of the history.
 #[test]
 fn a_sole_survivor_can_be_made_leader_and_take_in_others() {
     let mut ensemble = Ensemble::start(3);
@@ -55,7 +57,8 @@ fn a_sole_survivor_can_be_made_leader_and_take_in_others() {
     assert_eq!(ensemble.client(1).create("/b").unwrap(), 0);
 }
 
-/// One of the two new servers may vote. Without the old one they are no quorum, whatever the order of their starts.
+/// One of the two new servers may vote. Without the old one they are no quorum, whatever the order
+/// of their starts.
 #[test]
 fn a_server_that_was_alone_becomes_an_ensemble_with_all_that_it_had() {
     let mut ensemble = Ensemble::prepared(3);
@@ -75,7 +78,8 @@ fn a_server_that_was_alone_becomes_an_ensemble_with_all_that_it_had() {
     }
 }
 
-/// Both new servers may vote, and begin without the third, whose data is another history, even if it is as long.
+/// Both new servers may vote, and begin without the third, whose data is another history, even if
+/// it is as long.
 #[test]
 fn an_ensemble_that_began_without_a_server_has_one_history() {
     let mut ensemble = Ensemble::prepared(3);
@@ -107,8 +111,8 @@ fn an_ensemble_that_began_without_a_server_has_one_history() {
     assert!(log.unwrap().windows(6).any(|bytes| bytes == b"/alone"));
 }
 
-/// Each server was started before its list was written, as packages do, and somebody used it. The election decides
-/// whose history counts.
+/// Each server was started before its list was written, as packages do, and somebody used it. The
+/// election decides whose history counts.
 #[test]
 fn servers_that_were_each_alone_become_an_ensemble_with_one_history() {
     let mut ensemble = Ensemble::prepared(3);
@@ -140,7 +144,8 @@ fn servers_that_were_each_alone_become_an_ensemble_with_one_history() {
     );
 }
 
-/// All data was lost or restored from a backup, but the files of the last reconfiguration are still there.
+/// All data was lost or restored from a backup, but the files of the last reconfiguration are still
+/// there.
 #[test]
 fn an_ensemble_whose_data_are_older_than_its_configuration_can_be_reconfigured() {
     let mut ensemble = Ensemble::start_with(3, "standaloneEnabled=false\n");
@@ -161,8 +166,8 @@ fn an_ensemble_whose_data_are_older_than_its_configuration_can_be_reconfigured()
     assert_eq!(ensemble.client(1).create("/a").unwrap(), 0);
 }
 
-/// Its `zoo.cfg` was replaced by that of a package, which lists no servers. Then all servers are restarted. This one
-/// would have the latest epoch if it had begun one.
+/// Its `zoo.cfg` was replaced by that of a package, which lists no servers. Then all servers are
+/// restarted. This one would have the latest epoch if it had begun one.
 #[test]
 fn a_server_started_without_its_list_does_not_harm_the_others() {
     let mut ensemble = Ensemble::start(3);

@@ -26,8 +26,8 @@ pub(crate) fn bytes_of(field: &str) -> usize {
 
 /// A reading of the CPU time of each thread of this process.
 ///
-/// A client that waits for a server's work waits at least as long as the busiest thread runs. Unlike the wall clock, that leaves
-/// out the time that a busy machine gives to others.
+/// A client that waits for a server's work waits at least as long as the busiest thread runs.
+/// Unlike the wall clock, that leaves out the time that a busy machine gives to others.
 pub(crate) struct CpuTimes(BTreeMap<PathBuf, Duration>);
 
 impl CpuTimes {

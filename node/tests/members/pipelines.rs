@@ -1,5 +1,6 @@
-//! Clients that send many requests at once, also while the leader changes. Each client has nodes of its own, so a simple
-//! model knows all answers: those of a server that does one thing after the other.
+//! Clients that send many requests at once, also while the leader changes. Each client has nodes of
+//! its own, so a simple model knows all answers: those of a server that does one thing after the
+//! other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

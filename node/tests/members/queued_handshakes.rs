@@ -11,8 +11,9 @@ use node_core::proto::client::Request;
 use crate::ensemble::{Ensemble, TIMEOUT, wait};
 use crate::time::pace;
 
-/// The client sends a delete behind its handshake, gets no answer, and creates the node through another server. The first
-/// server does not see the end of its connection: that is lost, or waits behind more requests.
+/// The client sends a delete behind its handshake, gets no answer, and creates the node through
+/// another server. The first server does not see the end of its connection: that is lost, or waits
+/// behind more requests.
 #[test]
 fn a_write_behind_a_handshake_that_waited_for_the_disk_does_not_follow_later_writes() {
     const BOTH_ANSWERS_BYTES: usize = 41 + 20;

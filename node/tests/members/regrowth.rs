@@ -79,8 +79,9 @@ fn shrunk() -> Ensemble {
     ensemble
 }
 
-/// Server 1 proposes to promote servers 2 and 4. All three restart, and only server 1 lacks the proposal, so it will lead alone.
-/// Before that, server 3 tells the other two of its old membership, in which they do not need server 1.
+/// Server 1 proposes to promote servers 2 and 4. All three restart, and only server 1 lacks the
+/// proposal, so it will lead alone. Before that, server 3 tells the other two of its old
+/// membership, in which they do not need server 1.
 #[test]
 fn future_voters_that_restart_do_not_take_an_old_membership_from_a_former_voter() {
     let mut ensemble = shrunk();
@@ -121,15 +122,16 @@ fn future_voters_that_restart_do_not_take_an_old_membership_from_a_former_voter(
     wait("both follow again", || future.iter().all(is_back));
 }
 
-/// The pods of servers 3 and 4 cannot be ended, so server 1 proposes to promote servers 2 and 5. All restart, and only server 4
-/// has the proposal. In the old membership of server 3 it could lead, and commit the proposal without server 1.
+/// The pods of servers 3 and 4 cannot be ended, so server 1 proposes to promote servers 2 and 5.
+/// All restart, and only server 4 has the proposal. In the old membership of server 3 it could
+/// lead, and commit the proposal without server 1.
 #[test]
 fn a_former_voter_that_restarts_does_not_commit_a_promotion_with_its_old_vote() {
     only_server_4_keeps_the_promotion(|ensemble| run_outside(ensemble, 4));
 }
 
-/// The same, but server 4 is a removed observer that had got the id of a former voter. An observer starts from the operator's
-/// list, which is not rewritten when three voters become one.
+/// The same, but server 4 is a removed observer that had got the id of a former voter. An observer
+/// starts from the operator's list, which is not rewritten when three voters become one.
 #[test]
 fn a_former_observer_with_an_old_list_does_not_commit_a_promotion() {
     only_server_4_keeps_the_promotion(|ensemble| {

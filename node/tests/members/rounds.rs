@@ -9,7 +9,8 @@ use crate::large::{owner, search};
 use crate::time::outlast;
 use crate::turns::create;
 
-/// Each request takes about half a round. So one client could slip in after each of the others, without ever waiting in line.
+/// Each request takes about half a round. So one client could slip in after each of the others,
+/// without ever waiting in line.
 #[test]
 fn clients_whose_requests_take_long_are_all_served() {
     let ensemble = Ensemble::start_on(2, 1);
@@ -26,7 +27,8 @@ fn clients_whose_requests_take_long_are_all_served() {
     );
 }
 
-/// A release build needs up to 70 ms to find that a list is too long. The refusal is short, so it fills no outbox.
+/// A release build needs up to 70 ms to find that a list is too long. The refusal is short, so it
+/// fills no outbox.
 #[test]
 fn a_refused_list_of_children_ends_its_clients_turn() {
     const GREEDY: u64 = 10;

@@ -1,4 +1,5 @@
-//! A server lets some clients go if the superuser or the AdminServer asks, and `srvr` counts those that are left.
+//! A server lets some clients go if the superuser or the AdminServer asks, and `srvr` counts those
+//! that are left.
 
 use std::time::{Duration, Instant};
 

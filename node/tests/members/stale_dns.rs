@@ -1,4 +1,5 @@
-//! Servers restart with new addresses, while DNS goes on giving the old ones. Those take a call, and then stay silent.
+//! Servers restart with new addresses, while DNS goes on giving the old ones. Those take a call,
+//! and then stay silent.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;

@@ -65,7 +65,8 @@ fn a_server_that_stops_sends_its_last_answers_to_all_clients() {
     assert_eq!(silent, 0, "clients do not know that their writes are done");
 }
 
-/// If a socket is closed while it has something unread, the system drops what is on its way to the client.
+/// If a socket is closed while it has something unread, the system drops what is on its way to the
+/// client.
 #[test]
 fn the_last_answer_arrives_though_the_client_has_sent_pings_behind_its_request() {
     let ensemble = &mut Ensemble::start(1);
@@ -88,7 +89,8 @@ fn the_last_answer_arrives_though_the_client_has_sent_pings_behind_its_request()
     stopping.join().unwrap().unwrap();
 }
 
-/// The disks of the others are slow. Otherwise the writes of its clients would be done a moment after it has left them.
+/// The disks of the others are slow. Otherwise the writes of its clients would be done a moment
+/// after it has left them.
 #[test]
 fn a_follower_that_stops_answers_the_writes_that_its_leader_has() {
     let ensemble = &mut Ensemble::start(3);

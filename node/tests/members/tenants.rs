@@ -1,4 +1,5 @@
-//! Confined clients keep their data and their watches through new passwords and late logins. Servers follow the files with passwords.
+//! Confined clients keep their data and their watches through new passwords and late logins.
+//! Servers follow the files with passwords.
 
 use node_client::{CreateMode, CreateOptions, Initiator, Password, op};
 use node_core::proto::client::{Request, SetWatches};

@@ -15,7 +15,8 @@ pub(crate) fn pace(time: Duration) {
     sleep(time);
 }
 
-/// Gives a server time to notice something of which it shows no sign. If that is too short, the test only proves less.
+/// Gives a server time to notice something of which it shows no sign. If that is too short, the
+/// test only proves less.
 pub(crate) fn let_notice(time: Duration) {
     sleep(time);
 }

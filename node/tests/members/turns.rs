@@ -24,9 +24,11 @@ pub(crate) fn create(path: String, data: Option<Bytes>) -> Request {
     })
 }
 
-/// The most [work](CpuTimes) that one answer waits for, if the client asks again and again for this long.
+/// The most [work](CpuTimes) that one answer waits for, if the client asks again and again for this
+/// long.
 pub(crate) fn slowest_answer(client: &mut Client, time: Duration) -> Duration {
-    // A wait for an idle lock or timer takes no CPU. This is far above what a busy machine adds, and below the socket's timeout.
+    // A wait for an idle lock or timer takes no CPU. This is far above what a busy machine adds,
+    // and below the socket's timeout.
     const STALL: Duration = Duration::from_secs(5);
     let begin = Instant::now();
     let mut slowest = Duration::ZERO;
@@ -86,7 +88,8 @@ fn a_client_that_never_stops_sending_lets_others_have_their_turn() {
             scope.spawn(|| {
                 let path = format!("/{}", "x".repeat(1_000_000));
                 let exists = Request::Exists { path, watch: false };
-                // By the same clock as the limit, so that a client that is never served exceeds it on a busy machine, too.
+                // By the same clock as the limit, so that a client that is never served exceeds it
+                // on a busy machine, too.
                 while begin.busiest() < Duration::from_secs(4) {
                     talkative.send(&exists).unwrap();
                 }
@@ -100,7 +103,8 @@ fn a_client_that_never_stops_sending_lets_others_have_their_turn() {
     });
 }
 
-/// Each check compares every entry of the list with every identity of the client, and these have a long common beginning.
+/// Each check compares every entry of the list with every identity of the client, and these have a
+/// long common beginning.
 #[test]
 fn reads_of_a_node_with_a_long_acl_do_not_block_others() {
     alone(|| {
@@ -142,7 +146,8 @@ fn reads_of_a_node_with_a_long_acl_do_not_block_others() {
     });
 }
 
-/// Each request takes the thread for a while that the clients share with the driver on a small machine.
+/// Each request takes the thread for a while that the clients share with the driver on a small
+/// machine.
 #[test]
 fn clients_that_set_many_watches_again_and_again_do_not_cost_a_server_its_ensemble() {
     const IN_A_FRAME: usize = 80_000;
@@ -221,7 +226,8 @@ fn small_writes_with_costly_events_do_not_block_others() {
     });
 }
 
-/// Clients of other servers would go on writing, and all of that would wait in this server's memory.
+/// Clients of other servers would go on writing, and all of that would wait in this server's
+/// memory.
 #[test]
 fn watchers_do_not_keep_a_server_far_behind_its_commits() {
     alone(|| {
@@ -276,7 +282,8 @@ fn a_server_that_is_always_a_little_behind_ends_sessions() {
     });
 }
 
-/// The usual number of costly requests that are answered while a client waits for a small write. Many clients send `costly` again and again.
+/// The usual number of costly requests that are answered while a client waits for a small write.
+/// Many clients send `costly` again and again.
 fn answered_meanwhile(costly: &Request) -> usize {
     let ensemble = Ensemble::start_on(2, 1);
     let mut modest = ensemble.client(1);
@@ -336,7 +343,8 @@ fn a_small_write_does_not_wait_for_every_client_with_a_costly_write() {
     assert!(answered < COSTLY_CLIENTS / 2, "{answered}");
 }
 
-/// Any `multiRead` may be costly. If only one went on for each turn of all other clients, the waits would multiply.
+/// Any `multiRead` may be costly. If only one went on for each turn of all other clients, the waits
+/// would multiply.
 #[test]
 fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
     const BUSY: usize = 40;
@@ -374,8 +382,9 @@ fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
             let works = sent && modest.iter_mut().all(|it| it.answer().ok() == Some(0));
             works.then(|| answered.load(Ordering::Relaxed) - before)
         };
-        // A busy machine only adds to a count: it suspends this thread, or makes a cheap request look slow to the server.
-        // So the best round counts. With one request for each turn, every round has at least `BUSY * MODEST`.
+        // A busy machine only adds to a count: it suspends this thread, or makes a cheap request
+        // look slow to the server. So the best round counts. With one request for each turn, every
+        // round has at least `BUSY * MODEST`.
         let counts = [(read.clone(), 5), (Request::MultiRead(vec![read]), 30)]
             .map(|(request, rounds)| (0..rounds).map(|_| count(&request)).min().flatten());
         is_over.store(true, Ordering::Relaxed);

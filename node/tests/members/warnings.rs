@@ -11,7 +11,8 @@ use crate::own_process::alone;
 use crate::slow_writes::stalled_write;
 use crate::turns::create;
 
-/// The lines with these `words` that a server logs. A process has only one log, so the test must be [`alone`].
+/// The lines with these `words` that a server logs. A process has only one log, so the test must be
+/// [`alone`].
 fn logged(words: &str, play: impl FnOnce(&Ensemble)) -> Vec<String> {
     logged_with("", words, play)
 }

@@ -5,7 +5,8 @@ use node_core::proto::client::{EventType, Request};
 
 use crate::ensemble::{Client, Ensemble, wait};
 
-/// A rolling restart turns on `reconfigEnabled`. The next leader gives the configuration a version, without a transaction.
+/// A rolling restart turns on `reconfigEnabled`. The next leader gives the configuration a version,
+/// without a transaction.
 #[test]
 fn a_watch_fires_when_the_configuration_gets_its_first_version() {
     let mut ensemble = Ensemble::start_with(3, "reconfigEnabled=false\n");
@@ -31,7 +32,8 @@ fn a_watch_fires_when_the_configuration_gets_its_first_version() {
     }
 }
 
-/// Reads and watches the configuration. Returns the types of the events before the answer, and the text.
+/// Reads and watches the configuration. Returns the types of the events before the answer, and the
+/// text.
 fn watch_config(client: &mut Client) -> (Vec<i32>, Bytes) {
     let (path, watch) = ("/zookeeper/config".into(), true);
     client.send(&Request::GetData { path, watch }).unwrap();

@@ -91,8 +91,8 @@ fn a_rotten_last_record_is_not_taken_for_an_unflushed_one() {
     );
 }
 
-/// This happens with a large `jute.maxbuffer`. All servers write such a record at the same time. If a power failure
-/// left all of them with a damaged log, none could lead.
+/// This happens with a large `jute.maxbuffer`. All servers write such a record at the same time. If
+/// a power failure left all of them with a damaged log, none could lead.
 #[test]
 fn a_large_record_that_was_never_flushed_is_the_end_of_the_log_wherever_it_was_torn() {
     const BODY: usize = 33 << 20;

@@ -9,7 +9,8 @@ use node_core::zxid::Zxid;
 
 use super::{data_with, empty_dir, golden};
 
-/// Finds the end of a body by its length. A tree's parser finds it where the path "/" follows a node.
+/// Finds the end of a body by its length. A tree's parser finds it where the path "/" follows a
+/// node.
 #[derive(Debug)]
 pub(super) struct BodyOfLength(pub(super) usize);
 

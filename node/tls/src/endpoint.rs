@@ -20,12 +20,14 @@ use crate::pinned::{AnyKey, fingerprint};
 use crate::trust::Trust;
 use crate::{Error, Store};
 
-/// One side of TLS connections. It never resumes a session, so each caller is judged by the trust store as it is now.
+/// One side of TLS connections. It never resumes a session, so each caller is judged by the trust
+/// store as it is now.
 #[derive(Debug)]
 pub struct Endpoint {
     /// For accepting connections.
     pub server: Arc<ServerConfig>,
-    /// The same, but any caller that proves a key gets through the handshake. Compare its [`fingerprint`] then.
+    /// The same, but any caller that proves a key gets through the handshake. Compare its
+    /// [`fingerprint`] then.
     pub for_pinned_callers: Arc<ServerConfig>,
     /// For dialling; `None` without a trust store.
     pub client: Option<Arc<ClientConfig>>,
@@ -138,7 +140,8 @@ impl Endpoint {
         })
     }
 
-    /// True if a caller with this chain would be let in. It must have proved its key in a handshake elsewhere.
+    /// True if a caller with this chain would be let in. It must have proved its key in a handshake
+    /// elsewhere.
     #[must_use]
     pub fn trusts(&self, chain: &[CertificateDer<'_>]) -> bool {
         let both = self.trust.as_ref().zip(chain.split_first());
@@ -157,7 +160,8 @@ impl Summary {
 }
 
 impl Rules {
-    /// The allowed suites, and the versions that have one of them. Otherwise both sides might choose TLS 1.3 and find no suite for it.
+    /// The allowed suites, and the versions that have one of them. Otherwise both sides might
+    /// choose TLS 1.3 and find no suite for it.
     fn for_key(
         &self,
         key: SignatureAlgorithm,
@@ -207,7 +211,8 @@ fn java_name(suite: &SupportedCipherSuite) -> String {
         .replace("TLS13_", "TLS_")
 }
 
-/// The first key of a store, with its certificate and that one's issuers. The store may hold them in any order, and others besides.
+/// The first key of a store, with its certificate and that one's issuers. The store may hold them
+/// in any order, and others besides.
 fn certified_key(store: Store, provider: &CryptoProvider) -> Result<CertifiedKey, Error> {
     let Store {
         keys,
@@ -241,14 +246,16 @@ fn certified_key(store: Store, provider: &CryptoProvider) -> Result<CertifiedKey
     }
 }
 
-/// The position of the first certificate that fits. Expired ones come last. One that has not begun does not, because the choice lasts.
+/// The position of the first certificate that fits. Expired ones come last. One that has not begun
+/// does not, because the choice lasts.
 fn find(all: &[CertificateDer<'_>], fits: impl Fn(&X509Certificate<'_>) -> bool) -> Option<usize> {
     let now = ASN1Time::now();
     let rank = |(at, it)| Some((parse(it).filter(&fits)?.validity().not_after < now, at));
     Some(all.iter().enumerate().filter_map(rank).min()?.1)
 }
 
-/// A CA that gets a new key often keeps its name. So the ids of the keys must agree, too, if both certificates have them.
+/// A CA that gets a new key often keeps its name. So the ids of the keys must agree, too, if both
+/// certificates have them.
 fn is_issuer(ca: &X509Certificate<'_>, of: &X509Certificate<'_>) -> bool {
     let has = ca
         .iter_extensions()

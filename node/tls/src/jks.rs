@@ -1,4 +1,5 @@
-//! Reads Java's old format for stores: a header, a list of entries, and a checksum that depends on the password.
+//! Reads Java's old format for stores: a header, a list of entries, and a checksum that depends on
+//! the password.
 
 use sha1::{Digest, Sha1};
 use x509_parser::der_parser::parse_der;
@@ -36,7 +37,8 @@ pub(crate) fn read(bytes: &[u8], password: &str) -> Result<Store, Error> {
     Ok(store)
 }
 
-/// Decrypts a key. It is stored as a salt, the key masked with a chain of hashes that begins at the salt, and a checksum.
+/// Decrypts a key. It is stored as a salt, the key masked with a chain of hashes that begins at the
+/// salt, and a checksum.
 fn recover(protected: &[u8], password: &[u8]) -> Result<Vec<u8>, Error> {
     let (_, info) = parse_der(protected).map_err(|_| damaged())?;
     let field = info

@@ -1,10 +1,11 @@
-//! Rewrites private keys that our libraries do not read in the form in which Java's users have them.
+//! Rewrites private keys that our libraries do not read in the form in which Java's users have
+//! them.
 
 use rustls::pki_types::{PrivateKeyDer, PrivateSec1KeyDer};
 use x509_parser::der_parser::parse_der;
 
-/// An elliptic-curve key in PKCS8, completed with its public `point`. `keytool` leaves that out, and ring needs it. If the point is
-/// another key's, ring refuses the result.
+/// An elliptic-curve key in PKCS8, completed with its public `point`. `keytool` leaves that out,
+/// and ring needs it. If the point is another key's, ring refuses the result.
 pub(crate) fn with_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<PrivateKeyDer<'static>> {
     let field = |sequence, at: usize| {
         parse_der(sequence)
@@ -30,8 +31,8 @@ pub(crate) fn with_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<Privat
     Some(PrivateSec1KeyDer::from(sec1).into())
 }
 
-/// A PKCS12 file with nothing but this encrypted key. The library for PKCS12 knows all ciphers for keys, including 3DES, which Apache's
-/// server needs in a PEM file.
+/// A PKCS12 file with nothing but this encrypted key. The library for PKCS12 knows all ciphers for
+/// keys, including 3DES, which Apache's server needs in a PEM file.
 pub(crate) fn as_pkcs12(encrypted: &[u8]) -> Vec<u8> {
     let typed = |oid: &[u8], value: &[u8]| {
         der(

@@ -7,8 +7,9 @@ use x509_parser::asn1_rs::{Any, Class, Tag, ToDer};
 use x509_parser::oid_registry::OID_X509_EXT_SUBJECT_ALT_NAME;
 use x509_parser::prelude::{AttributeTypeAndValue, FromDer, X509Certificate};
 
-/// The subject as Java prints it (RFC 2253), for example `CN=solr,O=Shop\, Inc.,C=US`. ACLs compare it letter by letter, so it must
-/// be the same text as on Apache's servers. `None` if it is empty: all certificates with only alternative names would share that.
+/// The subject as Java prints it (RFC 2253), for example `CN=solr,O=Shop\, Inc.,C=US`. ACLs compare
+/// it letter by letter, so it must be the same text as on Apache's servers. `None` if it is empty:
+/// all certificates with only alternative names would share that.
 #[must_use]
 pub fn subject(certificate: &CertificateDer<'_>) -> Option<String> {
     let parsed = parse(certificate)?;
@@ -21,7 +22,8 @@ pub fn subject(certificate: &CertificateDer<'_>) -> Option<String> {
     Some(parts.join(",")).filter(|subject| !subject.is_empty())
 }
 
-/// A text that two certificates have in common if they are for the same holder: the subject or, if that is empty, the alternative names.
+/// A text that two certificates have in common if they are for the same holder: the subject or, if
+/// that is empty, the alternative names.
 #[must_use]
 pub fn holder(certificate: &CertificateDer<'_>) -> Option<String> {
     subject(certificate).or_else(|| {
@@ -33,7 +35,8 @@ pub fn holder(certificate: &CertificateDer<'_>) -> Option<String> {
     })
 }
 
-/// True if this host name or address is among the certificate's subject alternative names. Its common name does not count.
+/// True if this host name or address is among the certificate's subject alternative names. Its
+/// common name does not count.
 #[must_use]
 pub fn names_host(certificate: &CertificateDer<'_>, host: &str) -> bool {
     let both = ParsedCertificate::try_from(certificate)
@@ -63,7 +66,8 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     })
 }
 
-/// `None` for anything but valid text. Replacing bad characters would give two subjects the same name.
+/// `None` for anything but valid text. Replacing bad characters would give two subjects the same
+/// name.
 fn text(value: &Any<'_>) -> Option<String> {
     let bytes = Some(value.data).filter(|_| value.class() == Class::Universal)?;
     match value.tag() {

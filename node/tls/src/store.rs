@@ -13,12 +13,14 @@ use crate::{Error, jks, keys};
 pub struct Store {
     pub(crate) keys: Vec<PrivateKeyDer<'static>>,
     pub(crate) certificates: Vec<CertificateDer<'static>>,
-    /// Those that count if this is a trust store. As in Java, the issuers that only come with a key do not.
+    /// Those that count if this is a trust store. As in Java, the issuers that only come with a key
+    /// do not.
     pub(crate) trusted: Vec<CertificateDer<'static>>,
 }
 
 impl Store {
-    /// Reads PEM, PKCS12 or JKS. The content tells which it is, because `keytool` writes PKCS12 even into a file named `.jks`.
+    /// Reads PEM, PKCS12 or JKS. The content tells which it is, because `keytool` writes PKCS12
+    /// even into a file named `.jks`.
     pub fn read(bytes: &[u8], password: &str) -> Result<Self, Error> {
         if bytes.starts_with(&jks::MAGIC) {
             return jks::read(bytes, password);
@@ -31,7 +33,8 @@ impl Store {
         }
     }
 
-    /// Reads the keys and certificates in PEM. Line ends do not matter, and neither does text between the sections.
+    /// Reads the keys and certificates in PEM. Line ends do not matter, and neither does text
+    /// between the sections.
     pub fn from_pem(text: &str, password: &str) -> Result<Self, Error> {
         if text.contains("Proc-Type:") {
             let fix =

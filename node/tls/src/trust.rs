@@ -1,10 +1,12 @@
 //! Decides whose certificate is trusted.
 //!
-//! Chains are left to rustls. Java accepts two more kinds of certificates, and ZooKeeper's users have both:
+//! Chains are left to rustls. Java accepts two more kinds of certificates, and ZooKeeper's users
+//! have both:
 //!
-//! - One that is in the trust store itself. Apache's manual has each server sign its own. Unless it is a CA, it cannot vouch for
-//!   others.
-//! - One of version 1, as `openssl x509 -req` long made them. It must be signed directly by a trusted CA.
+//! - One that is in the trust store itself. Apache's manual has each server sign its own. Unless it
+//!   is a CA, it cannot vouch for others.
+//! - One of version 1, as `openssl x509 -req` long made them. It must be signed directly by a
+//!   trusted CA.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -84,7 +86,8 @@ impl Trust {
         })
     }
 
-    /// Judges the two kinds that the module describes. `None` for any other certificate that may sign a handshake.
+    /// Judges the two kinds that the module describes. `None` for any other certificate that may
+    /// sign a handshake.
     fn without_chain(
         &self,
         certificate: &CertificateDer<'_>,
@@ -105,7 +108,8 @@ impl Trust {
         })
     }
 
-    /// True if a CA without name constraints has signed it. Such constraints are only checked in a chain.
+    /// True if a CA without name constraints has signed it. Such constraints are only checked in a
+    /// chain.
     fn has_signed(&self, certificate: &X509Certificate<'_>) -> bool {
         let (signed, signature) = (
             certificate.tbs_certificate.as_ref(),
@@ -165,7 +169,8 @@ impl ClientCertVerifier for Trust {
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // A list of all public CAs would not fit into Java's limit for a message. An empty one allows any certificate.
+        // A list of all public CAs would not fit into Java's limit for a message. An empty one
+        // allows any certificate.
         if self.hints.len() <= HINTS_MAX {
             &self.hints
         } else {
@@ -259,8 +264,8 @@ impl ServerCertVerifier for Trust {
     }
 }
 
-/// The first certificate of each subject, so that there is only one path to try. With six layers of eight certificates that share their
-/// name, anybody could have rustls search for seconds.
+/// The first certificate of each subject, so that there is only one path to try. With six layers of
+/// eight certificates that share their name, anybody could have rustls search for seconds.
 ///
 /// A long chain is refused, because rustls would keep it for as long as the connection.
 fn without_forks<'a>(
@@ -278,14 +283,16 @@ fn without_forks<'a>(
     }
 }
 
-/// True unless the certificate lists the uses of its key, and this one is not among them. rustls does not check that.
+/// True unless the certificate lists the uses of its key, and this one is not among them. rustls
+/// does not check that.
 fn allows(certificate: &X509Certificate<'_>, usage: fn(&KeyUsage) -> bool) -> bool {
     certificate
         .key_usage()
         .is_ok_and(|listed| listed.is_none_or(|it| usage(it.value)))
 }
 
-/// A certificate of version 1 cannot say that it is a CA. As in Java, it is one if it is its own issuer.
+/// A certificate of version 1 cannot say that it is a CA. As in Java, it is one if it is its own
+/// issuer.
 fn is_authority(certificate: &X509Certificate<'_>) -> bool {
     certificate.is_ca() && allows(certificate, KeyUsage::key_cert_sign)
         || certificate.version() == X509Version::V1 && certificate.subject() == certificate.issuer()
@@ -331,7 +338,8 @@ mod tests {
         }
     }
 
-    /// The verdict on a leaf below six layers of CAs, each with this many of the same name, and a root with this name.
+    /// The verdict on a leaf below six layers of CAs, each with this many of the same name, and a
+    /// root with this name.
     fn verdict(trusted: &Issued, root: &Issued, each: usize) -> Result<(), rustls::Error> {
         let mut chain: Vec<Issued> = Vec::new();
         for layer in 0..6 {
@@ -374,7 +382,8 @@ mod tests {
         assert!(!is_trusted("middle for lists", "leaf") && !is_trusted("middle", "leaf for lists"));
     }
 
-    /// A search through all paths would end with the error that its budget is used up, after minutes.
+    /// A search through all paths would end with the error that its budget is used up, after
+    /// minutes.
     #[test]
     fn a_long_chain_is_followed_but_a_forked_one_is_not_searched() {
         let (trusted, other) = (issue("trusted", None), issue("other", None));

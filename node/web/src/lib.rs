@@ -1,7 +1,9 @@
-//! Serves HTTP to callers that nobody has checked. It limits their number and their memory, and knows no route.
+//! Serves HTTP to callers that nobody has checked. It limits their number and their memory, and
+//! knows no route.
 //!
-//! A connection carries one request, so a caller cannot queue up work. If there are too many connections, an old one is closed.
-//! Otherwise a few idle callers could keep probes and Prometheus out.
+//! A connection carries one request, so a caller cannot queue up work. If there are too many
+//! connections, an old one is closed. Otherwise a few idle callers could keep probes and Prometheus
+//! out.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -58,7 +60,8 @@ type Refused = Box<dyn Fn(SocketAddr, &io::Error) + Send + Sync>;
 #[derive(Clone, Debug, Default)]
 pub struct Chain(pub Vec<CertificateDer<'static>>);
 
-/// Waits for a caller's first byte, and leaves it unread. True if it is that of TLS. No other protocol on our ports begins with it.
+/// Waits for a caller's first byte, and leaves it unread. True if it is that of TLS. No other
+/// protocol on our ports begins with it.
 pub async fn begins_with_tls(stream: &TcpStream) -> io::Result<bool> {
     let mut first = [0];
     match stream.peek(&mut first).await? {
@@ -67,8 +70,8 @@ pub async fn begins_with_tls(stream: &TcpStream) -> io::Result<bool> {
     }
 }
 
-/// Runs a stranger's TLS handshake, and lets all other tasks of the thread run after each of its steps. A step can take milliseconds, and
-/// dozens of callers can be ready at once.
+/// Runs a stranger's TLS handshake, and lets all other tasks of the thread run after each of its
+/// steps. A step can take milliseconds, and dozens of callers can be ready at once.
 pub async fn in_turn<T>(handshake: impl Future<Output = T>) -> T {
     thread_local! {
         static LINE: Arc<tokio::sync::Mutex<()>> = Arc::default();
@@ -89,7 +92,8 @@ pub async fn in_turn<T>(handshake: impl Future<Output = T>) -> T {
     }
 }
 
-/// Serves up to `most` connections at a time, until this future is dropped. Requests have the caller's address as [`ConnectInfo`].
+/// Serves up to `most` connections at a time, until this future is dropped. Requests have the
+/// caller's address as [`ConnectInfo`].
 pub async fn serve(listener: TcpListener, routes: Router, most: usize) -> Infallible {
     serve_with(listener, routes, most, None).await
 }
@@ -135,7 +139,8 @@ pub async fn serve_with(
     }
 }
 
-/// Makes the system end a connection whose data stays unacknowledged for this long. Only Linux can be asked for that.
+/// Makes the system end a connection whose data stays unacknowledged for this long. Only Linux can
+/// be asked for that.
 #[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
 pub fn set_ack_timeout(stream: &TcpStream, timeout: Duration) -> io::Result<()> {
     #[cfg(target_os = "linux")]
@@ -202,7 +207,8 @@ async fn answer(
         request.extensions_mut().insert(chain.clone());
         routes.call(request)
     });
-    // With `writev`, a body is kept until it is sent, and not copied. So its owner can count its memory.
+    // With `writev`, a body is kept until it is sent, and not copied. So its owner can count its
+    // memory.
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(TIMEOUT)

@@ -1,14 +1,15 @@
 //! The jute record codec (docs/reference/protocol.md §1.1): big-endian, no tags, no padding.
 //!
-//! A record lists its fields once, with [`record!`](crate::record); the codec follows from their types. Every length is
-//! checked against the rest of the input before anything is allocated.
+//! A record lists its fields once, with [`record!`](crate::record); the codec follows from their
+//! types. Every length is checked against the rest of the input before anything is allocated.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// The reason why bytes could not be decoded. They came from the network or a file, so this is never a reason to panic.
+/// The reason why bytes could not be decoded. They came from the network or a file, so this is
+/// never a reason to panic.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The input ended within a field.
@@ -138,7 +139,8 @@ impl Reader {
 
 /// A value with a jute encoding.
 pub trait Jute: Sized {
-    /// The least size of a value in bytes. Limits how many elements a vector in an input of a given size can have.
+    /// The least size of a value in bytes. Limits how many elements a vector in an input of a given
+    /// size can have.
     const MIN_LEN: usize;
     /// Reads the value from the front of `input`.
     fn read(input: &mut Reader) -> Result<Self, DecodeError>;
@@ -248,8 +250,8 @@ impl Jute for Bytes {
     }
 }
 
-/// Decodes text as other implementations write it. Java encodes a character beyond 16 bits as two surrogates of three
-/// bytes each; they are joined again. Invalid text becomes U+FFFD, as in Java.
+/// Decodes text as other implementations write it. Java encodes a character beyond 16 bits as two
+/// surrogates of three bytes each; they are joined again. Invalid text becomes U+FFFD, as in Java.
 #[must_use]
 pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     let (mut text, mut rest) = (String::new(), bytes);

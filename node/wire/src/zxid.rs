@@ -26,8 +26,8 @@ impl fmt::Display for Epoch {
     }
 }
 
-/// A transaction id: the epoch in the high 32 bits, a counter in the low ones. Printed in hex, like in ZooKeeper's
-/// tools.
+/// A transaction id: the epoch in the high 32 bits, a counter in the low ones. Printed in hex, like
+/// in ZooKeeper's tools.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Zxid(pub i64);
 
@@ -56,14 +56,15 @@ impl Zxid {
     /// The last counter of an epoch.
     pub const LAST_COUNTER: u32 = u32::MAX - 1;
 
-    /// The next zxid of the same epoch, or `None` if the counter is used up and a new epoch must start.
+    /// The next zxid of the same epoch, or `None` if the counter is used up and a new epoch must
+    /// start.
     #[must_use]
     pub fn next(self) -> Option<Self> {
         (self.counter() < Self::LAST_COUNTER).then_some(Self(self.0 + 1))
     }
 
-    /// True if `self` may directly follow `before` in a history: it has the next counter, or is the first of a later
-    /// epoch.
+    /// True if `self` may directly follow `before` in a history: it has the next counter, or is the
+    /// first of a later epoch.
     #[must_use]
     pub fn follows(self, before: Self) -> bool {
         self.0 == before.0 + 1 || (self.epoch() > before.epoch() && self.counter() <= 1)
@@ -108,7 +109,8 @@ impl fmt::Debug for SessionId {
     }
 }
 
-/// A point in time, in milliseconds since an arbitrary start. Never goes back. The core gets it as an argument.
+/// A point in time, in milliseconds since an arbitrary start. Never goes back. The core gets it as
+/// an argument.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Time(pub u64);
 

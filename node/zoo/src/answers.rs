@@ -1,5 +1,6 @@
-//! The parts of the answers to `srvr`, `conf` and `mntr` that the server writes, and that probes and the operator read
-//! (docs/reference/protocol.md §8.1). Lines that none of them reads are known only to the server.
+//! The parts of the answers to `srvr`, `conf` and `mntr` that the server writes, and that probes
+//! and the operator read (docs/reference/protocol.md §8.1). Lines that none of them reads are known
+//! only to the server.
 
 /// The mode of a server that serves clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +33,8 @@ impl Mode {
 pub struct Srvr<'a>(pub &'a str);
 
 impl Srvr<'_> {
-    /// True if the server says explicitly that it does not serve clients, or serves only reads. Either way it has no quorum.
+    /// True if the server says explicitly that it does not serve clients, or serves only reads.
+    /// Either way it has no quorum.
     #[must_use]
     pub fn is_not_serving(self) -> bool {
         self.0.contains(NOT_SERVING) || self.is_read_only()
@@ -44,8 +46,9 @@ impl Srvr<'_> {
         field(self.0, MODE) == Some(READ_ONLY)
     }
 
-    /// True if one of our servers began this answer, and the line with the epoch is missing or incomplete. A member of an
-    /// ensemble sends that line last, so a warning about its history or its disk may be missing, too.
+    /// True if one of our servers began this answer, and the line with the epoch is missing or
+    /// incomplete. A member of an ensemble sends that line last, so a warning about its history or
+    /// its disk may be missing, too.
     #[must_use]
     pub fn is_cut_short(self) -> bool {
         let has_epoch = self.0.contains(OUR_NAME) && !self.0.contains(BUILT_WITHOUT_EPOCH);
@@ -71,7 +74,8 @@ impl Srvr<'_> {
         self.hex(ZXID)
     }
 
-    /// The zxid up to which a standby has its source's history on disk. It tells that also while it does not serve.
+    /// The zxid up to which a standby has its source's history on disk. It tells that also while it
+    /// does not serve.
     #[must_use]
     pub fn standby_at(self) -> Option<u64> {
         self.hex(STANDBY_AT)
@@ -190,8 +194,8 @@ impl<'a> Conf<'a> {
         self.value(PROPOSED_VERSION).is_some()
     }
 
-    /// The [list of servers](crate::server_list) at the end. The version is its last line; if that is missing, servers may
-    /// be missing too, and the result is `None`.
+    /// The [list of servers](crate::server_list) at the end. The version is its last line; if that
+    /// is missing, servers may be missing too, and the result is `None`.
     #[must_use]
     pub fn membership(self) -> Option<&'a str> {
         let (_, text) = self.0.split_once(MEMBERSHIP)?;
@@ -199,8 +203,8 @@ impl<'a> Conf<'a> {
         whole.then_some(text)
     }
 
-    /// The certificates that the server uses at this moment, for one family of keys: [`CLIENT_TLS`] or [`QUORUM_TLS`]. `None` if
-    /// it has no such TLS.
+    /// The certificates that the server uses at this moment, for one family of keys: [`CLIENT_TLS`]
+    /// or [`QUORUM_TLS`]. `None` if it has no such TLS.
     #[must_use]
     pub fn certificates(self, family: &str) -> Option<Certificates<'a>> {
         let trusted = self.value(&format!("{family}{TRUSTED}"))?.split(',');
@@ -220,8 +224,8 @@ impl<'a> Conf<'a> {
 pub struct Mntr<'a>(pub &'a str);
 
 impl Mntr<'_> {
-    /// The number of other voters to which a voter has no election connection. `None` for an observer, a server that does not
-    /// serve, Apache's servers and our earlier releases.
+    /// The number of other voters to which a voter has no election connection. `None` for an
+    /// observer, a server that does not serve, Apache's servers and our earlier releases.
     #[must_use]
     pub fn unreached_servers(self) -> Option<u32> {
         let (whole_lines, _) = self.0.rsplit_once('\n')?;
@@ -248,7 +252,8 @@ fn field<'a>(answer: &'a str, label: &str) -> Option<&'a str> {
 pub const NOT_SERVING: &str = "not currently serving";
 /// In `srvr`: the part of the version that tells our servers from Apache's.
 const OUR_NAME: &str = "zookeeper-node";
-/// In `srvr`: the date of our older builds, which report no epoch. The operator must still be able to update them.
+/// In `srvr`: the date of our older builds, which report no epoch. The operator must still be able
+/// to update them.
 const BUILT_WITHOUT_EPOCH: &str = "built on 2026-11-24";
 /// In `srvr`: the label of the [`Mode`].
 pub const MODE: &str = "Mode:";
@@ -258,9 +263,11 @@ pub const READ_ONLY: &str = "read-only";
 pub const ZXID: &str = "Zxid:";
 /// In `srvr`: the label of a standby's last zxid on disk.
 pub const STANDBY_AT: &str = "Standby at:";
-/// In `srvr`: the label of the epoch in which a member of an ensemble serves. Apache's servers do not have it.
+/// In `srvr`: the label of the epoch in which a member of an ensemble serves. Apache's servers do
+/// not have it.
 pub const EPOCH: &str = "Epoch:";
-/// In `srvr`: the label of the [`Loss`]. It avoids the word "leader", for which scripts search the answer.
+/// In `srvr`: the label of the [`Loss`]. It avoids the word "leader", for which scripts search the
+/// answer.
 pub const LAST_CHANGE: &str = "Last change epoch/server/reason:";
 /// In `srvr`: the label of the [`SlowWrite`]. Apache's servers do not have it.
 const SLOW_WRITE: &str = "Slow write at/queue/flush/quorum/apply:";
@@ -276,11 +283,13 @@ pub const SHUTTING_DOWN: &str = "Shutting down";
 pub const SERVER_ID: &str = "serverId";
 /// In `conf`: the key of the version of a proposed membership. Apache's servers do not have it.
 pub const PROPOSED_VERSION: &str = "proposedVersion";
-/// In `conf`: the key of the delay before a server stops, if `zoo.cfg` sets it. Apache's servers do not have it.
+/// In `conf`: the key of the delay before a server stops, if `zoo.cfg` sets it. Apache's servers do
+/// not have it.
 pub const SHUTDOWN_DELAY: &str = "shutdownDelayMs";
 /// The most that a server's stop takes, in addition to that delay.
 pub const STOP_TIME: std::time::Duration = std::time::Duration::from_secs(30);
-/// Asks for `conf` without the lines of other observers. Servers that do not know this read only the word, and list all.
+/// Asks for `conf` without the lines of other observers. Servers that do not know this read only
+/// the word, and list all.
 pub const SHORT_CONF: &str = "conf short";
 /// In `conf`: the heading of the list of servers.
 pub const MEMBERSHIP: &str = "membership:";

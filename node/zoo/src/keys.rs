@@ -1,7 +1,8 @@
-//! Every key of `zoo.cfg`: its name, default, unit, allowed values and meaning. A key that is not here is unknown.
+//! Every key of `zoo.cfg`: its name, default, unit, allowed values and meaning. A key that is not
+//! here is unknown.
 //!
-//! The server reads its settings with this table, and the operator checks manifests with it. So a setting that the
-//! server would refuse never reaches a pod.
+//! The server reads its settings with this table, and the operator checks manifests with it. So a
+//! setting that the server would refuse never reaches a pod.
 
 use Allowed::{
     Decimal, Interval, Number, OneOf, Origins, ServerIds, Sites, Text, TrueFalse, YesNo,
@@ -60,16 +61,20 @@ pub enum Support {
     Used,
     /// Not supported yet, and that is harmless: a warning.
     NotYet,
-    /// Not supported yet, and ignoring it would be unsafe or surprising: an error if it is turned on.
+    /// Not supported yet, and ignoring it would be unsafe or surprising: an error if it is turned
+    /// on.
     Refused,
-    /// Only the default is supported, for this reason. In a family, each key that is not listed causes a warning.
+    /// Only the default is supported, for this reason. In a family, each key that is not listed
+    /// causes a warning.
     Never(&'static str),
-    /// Will never be supported, for this reason: it belongs to a part of Apache's server that this one does not have.
+    /// Will never be supported, for this reason: it belongs to a part of Apache's server that this
+    /// one does not have.
     Meaningless(&'static str),
 }
 
 impl Allowed {
-    /// The truth value of a text, if this key takes `true` or `false`, or `yes` or `no`. Ignores case.
+    /// The truth value of a text, if this key takes `true` or `false`, or `yes` or `no`. Ignores
+    /// case.
     #[must_use]
     pub fn truth(&self, text: &str) -> Option<bool> {
         let (yes, no) = match self {
@@ -130,7 +135,8 @@ impl Allowed {
 }
 
 impl Key {
-    /// Says what is wrong with a value. The text completes a sentence that begins with the key's name.
+    /// Says what is wrong with a value. The text completes a sentence that begins with the key's
+    /// name.
     #[must_use]
     pub fn complaint(&self, value: &str) -> Option<String> {
         if self.allowed.admits(value) {

@@ -5,7 +5,8 @@ use std::net::IpAddr;
 /// Stands for a server's id in the host names of `quorum.allowFrom`.
 pub const ID: &str = "{id}";
 
-/// The longest text of a network. Leading zeros could make it a megabyte, which each check of an ACL would parse.
+/// The longest text of a network. Leading zeros could make it a megabyte, which each check of an
+/// ACL would parse.
 const TEXT_BYTES: usize = 64;
 
 /// A range of IP addresses, such as `10.0.0.0/8`.
@@ -80,7 +81,8 @@ pub fn literal(host: &str) -> Option<IpAddr> {
     Some(address.to_canonical())
 }
 
-/// True for `0.0.0.0` and `::`. A server can listen there, but that does not tell others where it is.
+/// True for `0.0.0.0` and `::`. A server can listen there, but that does not tell others where it
+/// is.
 #[must_use]
 pub fn is_wildcard(host: &str) -> bool {
     literal(host).is_some_and(|address| address.is_unspecified())
@@ -92,8 +94,8 @@ fn is_host(text: &str) -> bool {
     text.replace(ID, "1").chars().all(fits) && text.chars().any(|c| c.is_ascii_alphabetic())
 }
 
-/// The numbers of an IPv4 address may have a sign and leading zeros. IPv6 addresses with an IPv4 part are not accepted:
-/// callers from such an address are known by their IPv4 address.
+/// The numbers of an IPv4 address may have a sign and leading zeros. IPv6 addresses with an IPv4
+/// part are not accepted: callers from such an address are known by their IPv4 address.
 fn parse_address(text: &str) -> Option<IpAddr> {
     if !text.contains('.') {
         return text.parse().ok().map(IpAddr::V6);

@@ -1,7 +1,8 @@
-//! The list of an ensemble's servers as text (docs/reference/protocol.md §6.1): how each line is read and written.
+//! The list of an ensemble's servers as text (docs/reference/protocol.md §6.1): how each line is
+//! read and written.
 //!
-//! Servers keep it in their files, send it to each other and show it in `/zookeeper/config`; the operator writes it and
-//! reads it back. The caller validates the list as a whole.
+//! Servers keep it in their files, send it to each other and show it in `/zookeeper/config`; the
+//! operator writes it and reads it back. The caller validates the list as a whole.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -82,8 +83,8 @@ fn split_key(key: &str) -> Option<(&str, &str)> {
 }
 
 impl Line {
-    /// Parses a line whose key and value are separated by `=`, `:` or white space. Ignores backslashes. `None` if the
-    /// key is none of a list's.
+    /// Parses a line whose key and value are separated by `=`, `:` or white space. Ignores
+    /// backslashes. `None` if the key is none of a list's.
     pub fn parse(line: &str) -> Result<Option<Self>, String> {
         let end = line.find(|c: char| c == '=' || c == ':' || c.is_whitespace());
         let end = end.ok_or_else(|| format!("{line:?} is not a key with a value"))?;

@@ -1,6 +1,7 @@
 //! What a site and its home tell each other and the operator (docs/reference/sites.md).
 //!
-//! Each message is a line of words. A reader ignores words after those that it knows, so that a later release can add some.
+//! Each message is a line of words. A reader ignores words after those that it knows, so that a
+//! later release can add some.
 
 use std::fmt;
 use std::net::Ipv6Addr;

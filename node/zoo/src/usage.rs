@@ -1,9 +1,11 @@
-//! The lines of `srvr` that tell how busy a member of an ensemble is. Apache's servers and our earlier releases do not have them.
+//! The lines of `srvr` that tell how busy a member of an ensemble is. Apache's servers and our
+//! earlier releases do not have them.
 
 /// The load on one server, and what it takes up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// Connections with a session, without the superuser's. `None` on a leader that takes no clients.
+    /// Connections with a session, without the superuser's. `None` on a leader that takes no
+    /// clients.
     pub sessions: Option<u64>,
     /// Recent reads in a second, pings included.
     pub reads_per_s: u64,
@@ -19,7 +21,8 @@ pub struct Usage {
     pub tree: Option<Fill>,
     /// The memory that the process may take. `None` before 0.4.0.
     pub memory_limit_bytes: Option<u64>,
-    /// True if that is all of the machine's, because nothing limits the process. False before 0.5.0.
+    /// True if that is all of the machine's, because nothing limits the process. False before
+    /// 0.5.0.
     pub has_no_memory_limit: bool,
 }
 
@@ -39,7 +42,8 @@ impl Fill {
         self.bytes >= self.limit / 5 * 4
     }
 
-    /// True if a write of the usual largest size may find no room. The limit itself is never quite reached.
+    /// True if a write of the usual largest size may find no room. The limit itself is never quite
+    /// reached.
     #[must_use]
     pub fn is_full(self) -> bool {
         self.bytes >= self.limit.saturating_sub(2 << 20)

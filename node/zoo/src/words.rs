@@ -1,6 +1,7 @@
 //! Finds the word that a mistyped one was meant to be.
 
-/// The longest word to compare, because comparing takes time that grows with the length. All known words are shorter.
+/// The longest word to compare, because comparing takes time that grows with the length. All known
+/// words are shorter.
 const WORD_MAX: usize = 64;
 
 /// The known word that is closest to `word`, if it is close enough. Ignores case.

@@ -11,7 +11,8 @@ pub struct Contact {
     pub address: String,
     /// `None` for a plain connection.
     pub tls: Option<Tls>,
-    /// True if it is plain although the member has TLS. It is good for questions, but not for a password.
+    /// True if it is plain although the member has TLS. It is good for questions, but not for a
+    /// password.
     pub is_fallback: bool,
 }
 

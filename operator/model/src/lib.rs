@@ -1,4 +1,5 @@
-//! The pure part of the operator: manifest, observed state, plan and status. It opens no socket and no file.
+//! The pure part of the operator: manifest, observed state, plan and status. It opens no socket and
+//! no file.
 
 pub mod advice;
 pub mod crd;

@@ -1,5 +1,5 @@
-//! The membership in ZooKeeper's notations: `server.N` lines, the text of `/zookeeper/config`, and the server
-//! specifications for `reconfig`.
+//! The membership in ZooKeeper's notations: `server.N` lines, the text of `/zookeeper/config`, and
+//! the server specifications for `reconfig`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -50,8 +50,8 @@ impl fmt::Display for Role {
 /// The servers of an ensemble at a certain version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
-    /// The zxid of the change that made this version, or 0 before the first change. `reconfig` compares it with the
-    /// current one.
+    /// The zxid of the change that made this version, or 0 before the first change. `reconfig`
+    /// compares it with the current one.
     pub version: u64,
     /// The servers by id.
     pub servers: BTreeMap<ServerId, Server>,
@@ -84,8 +84,9 @@ pub struct Address {
 }
 
 impl Membership {
-    /// The part that an observer needs to find the leader, from which it gets the rest. With all the other observers in each
-    /// one's file, the files would grow with the square of their number.
+    /// The part that an observer needs to find the leader, from which it gets the rest. With all
+    /// the other observers in each one's file, the files would grow with the square of their
+    /// number.
     #[must_use]
     pub fn for_observer(mut self, id: ServerId) -> Self {
         self.servers
@@ -133,8 +134,9 @@ impl Membership {
         self.voters().count() / 2 + 1
     }
 
-    /// The `server.N:host:2888:3888[:observer]` lines of a `zoo.cfg`. They have no client address, which is a key of its
-    /// own, and do not name the role of voters: members restart when their `zoo.cfg` changes.
+    /// The `server.N:host:2888:3888[:observer]` lines of a `zoo.cfg`. They have no client address,
+    /// which is a key of its own, and do not name the role of voters: members restart when their
+    /// `zoo.cfg` changes.
     pub fn lines(&self) -> Vec<String> {
         let line = |(id, server): (&ServerId, &Server)| {
             let mut member = server.address.member(server.role);
@@ -147,7 +149,8 @@ impl Membership {
 }
 
 impl Server {
-    /// Takes what the operator needs to know of a member: its role, its first address and its port for clients.
+    /// Takes what the operator needs to know of a member: its role, its first address and its port
+    /// for clients.
     fn new(member: &Member) -> Self {
         let at = &member.addresses[0];
         let client_host = member.client.as_ref().map(|client| &client.host);
@@ -197,7 +200,8 @@ impl Address {
         self.client_host.as_ref().unwrap_or(&self.host)
     }
 
-    /// The same server, with the address for clients that `listed` has; with none if there is no such line.
+    /// The same server, with the address for clients that `listed` has; with none if there is no
+    /// such line.
     pub(crate) fn for_clients_like(self, listed: Option<&Self>) -> Self {
         Self {
             client_port: listed.map_or(0, |it| it.client_port),
@@ -206,7 +210,8 @@ impl Address {
         }
     }
 
-    /// True if both lead to the same server. The hosts may differ in the cluster's domain, which can change.
+    /// True if both lead to the same server. The hosts may differ in the cluster's domain, which
+    /// can change.
     pub fn is_same_place(&self, other: &Self) -> bool {
         let place = |address: &Self| {
             let host = address.host.split(".svc.").next().map(str::to_owned);

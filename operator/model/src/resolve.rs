@@ -1,4 +1,5 @@
-//! Turns what a backend has gathered into the planner's inputs. After this, only a forecast changes them, and only in copies.
+//! Turns what a backend has gathered into the planner's inputs. After this, only a forecast changes
+//! them, and only in copies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,8 @@ use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::working::Working;
 
-/// Everything that one pass has gathered. A first [`resolve`] tells whom to ask for the fields from `source` on.
+/// Everything that one pass has gathered. A first [`resolve`] tells whom to ask for the fields from
+/// `source` on.
 #[derive(Debug, Default)]
 pub struct Facts {
     /// The time of the pass.
@@ -43,7 +45,8 @@ pub struct Facts {
     pub certificates: Certificates,
 }
 
-/// Continues a manifest where its ensemble is. `running` has the stages of the members, in case the status is lost.
+/// Continues a manifest where its ensemble is. `running` has the stages of the members, in case the
+/// status is lost.
 pub fn resume(
     mut cluster: Cluster,
     status: Option<&ZooKeeperEnsembleStatus>,

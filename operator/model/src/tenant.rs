@@ -1,6 +1,8 @@
-//! The rules for a `ZooKeeperAccess`: its subtree, identity and quota, and when it may be handed out.
+//! The rules for a `ZooKeeperAccess`: its subtree, identity and quota, and when it may be handed
+//! out.
 //!
-//! Subtree and identity follow from namespace and name alone. So they survive a restore, and no field can point at another's.
+//! Subtree and identity follow from namespace and name alone. So they survive a restore, and no
+//! field can point at another's.
 
 use std::collections::BTreeMap;
 
@@ -73,7 +75,8 @@ impl Tenant {
         format!("{}.{}", self.namespace, self.name)
     }
 
-    /// The node of its namespace. `/zookeeper` is the servers' own, and no namespace has an underscore.
+    /// The node of its namespace. `/zookeeper` is the servers' own, and no namespace has an
+    /// underscore.
     pub fn parent(&self) -> String {
         match self.namespace.as_str() {
             "zookeeper" => "/_zookeeper".into(),
@@ -135,7 +138,8 @@ impl NotReady {
 }
 
 impl Enforcement {
-    /// Judges the answers to `conf` of all pods. Servers in their membership count, too. An answer of another server is none.
+    /// Judges the answers to `conf` of all pods. Servers in their membership count, too. An answer
+    /// of another server is none.
     pub fn of(
         answers: &BTreeMap<ServerId, Option<String>>,
         address_of: impl Fn(ServerId) -> Address,
@@ -168,7 +172,8 @@ impl Enforcement {
         }
     }
 
-    /// Checks that an identity that is in use may be renewed. A member that is down must not let certificates expire.
+    /// Checks that an identity that is in use may be renewed. A member that is down must not let
+    /// certificates expire.
     pub fn check_for_renewal(&self) -> Result<(), NotReady> {
         if let Some(id) = self.lacking.first() {
             let message = format!(

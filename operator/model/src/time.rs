@@ -8,7 +8,8 @@ use k8s_openapi::jiff::{Timestamp, civil};
 pub fn exact(text: &str) -> Option<Timestamp> {
     let number = text.trim_start_matches('@');
     if let Ok(value) = number.parse::<f64>() {
-        // Other lengths are rather zxids in decimal, and so is a number with an epoch in its upper half.
+        // Other lengths are rather zxids in decimal, and so is a number with an epoch in its upper
+        // half.
         return match number.find('.').unwrap_or(number.len()) {
             10 if value < f64::from(u32::MAX) => {
                 Timestamp::from_millisecond((value * 1e3).round() as i64).ok()

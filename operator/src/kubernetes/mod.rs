@@ -1,8 +1,9 @@
 //! An ensemble as pods of a Kubernetes cluster.
 //!
-//! [`objects`] defines what an ensemble's objects look like, and [`seen`] what the cluster's objects tell about it; both are pure.
-//! [`api`] holds the calls to the API server. `controller` watches and schedules the passes, and `ensemble` is one pass. Each mode
-//! has a folder with its own objects and requests.
+//! [`objects`] defines what an ensemble's objects look like, and [`seen`] what the cluster's
+//! objects tell about it; both are pure. [`api`] holds the calls to the API server. `controller`
+//! watches and schedules the passes, and `ensemble` is one pass. Each mode has a folder with its
+//! own objects and requests.
 
 pub mod access;
 pub mod api;
@@ -38,18 +39,20 @@ pub struct Settings {
     pub cluster_domain: String,
     /// Namespace of the operator's own pods, if known.
     pub namespace: Option<String>,
-    /// This operator as `NAMESPACE/LEASE`, whichever of its processes is active. `None` if it is certain that there is
-    /// no other.
+    /// This operator as `NAMESPACE/LEASE`, whichever of its processes is active. `None` if it is
+    /// certain that there is no other.
     pub operator: Option<String>,
-    /// True if the cluster assigns user and group to pods, as OpenShift does, and rejects pods that set them.
+    /// True if the cluster assigns user and group to pods, as OpenShift does, and rejects pods that
+    /// set them.
     pub cluster_sets_users: bool,
     /// True if `pod.overrides` may reach beyond a member's own pod.
     pub any_pod_overrides: bool,
 }
 
 impl Settings {
-    /// Fills in what an ensemble leaves to the operator. Call this before [`crate::wanted::desired::desired`], so that
-    /// a new default image restarts the members like any other change of the image.
+    /// Fills in what an ensemble leaves to the operator. Call this before
+    /// [`crate::wanted::desired::desired`], so that a new default image restarts the members like
+    /// any other change of the image.
     pub fn complete(&self, mut cluster: Cluster) -> Cluster {
         let twin = kerberos_image(&self.node_image).filter(|_| cluster.uses_kerberos());
         cluster.release_image = twin.or_else(|| Some(self.node_image.clone()));

@@ -1,7 +1,8 @@
-//! `--solr`: keeps an ensemble for each `ZookeeperCluster`, the object by which Solr's operator asks for ZooKeeper.
+//! `--solr`: keeps an ensemble for each `ZookeeperCluster`, the object by which Solr's operator
+//! asks for ZooKeeper.
 //!
-//! It writes the ensemble's spec and the object's status. It never writes the object's spec, which Solr's operator would undo,
-//! and deletes nothing: the object owns the ensemble.
+//! It writes the ensemble's spec and the object's status. It never writes the object's spec, which
+//! Solr's operator would undo, and deletes nothing: the object owns the ensemble.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,7 +130,8 @@ async fn pass(cluster: Arc<DynamicObject>, scope: Arc<Scope>) -> Result<Action, 
     applied.map(|_| Action::await_change())
 }
 
-/// Creates or updates the ensemble. It never begins empty beside servers or volumes that hold the cluster's data.
+/// Creates or updates the ensemble. It never begins empty beside servers or volumes that hold the
+/// cluster's data.
 async fn apply(
     scope: &Scope,
     cluster: &DynamicObject,
@@ -226,7 +228,8 @@ fn ensembles() -> ApiResource {
     ApiResource::erase::<ZooKeeperEnsemble>(&())
 }
 
-/// Annotation with the name of the `ZookeeperCluster`. Unlike an owner, it outlasts a restore of the cluster's objects.
+/// Annotation with the name of the `ZookeeperCluster`. Unlike an owner, it outlasts a restore of
+/// the cluster's objects.
 const MADE_FOR: &str = "zookeeper.ensemble.dev/zookeeper-cluster";
 const FIELD_MANAGER: &str = "zookeeper-operator-solr";
 const GAP: Duration = Duration::from_millis(500);

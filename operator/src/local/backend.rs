@@ -99,7 +99,8 @@ impl LocalBackend {
             notes,
         };
         backend.note_other_ports();
-        // The end of the last run stopped all members, so the next change of leader counts as planned.
+        // The end of the last run stopped all members, so the next change of leader counts as
+        // planned.
         let (changes, epoch) = (&mut backend.status.leader_changes, backend.status.epoch);
         (
             changes.expected_after_epoch,
@@ -206,8 +207,8 @@ impl LocalBackend {
         }
     }
 
-    /// Forgets a member that does not run and whose folder has been deleted. A folder that exists but is empty may be
-    /// an unmounted disk, so its member is kept.
+    /// Forgets a member that does not run and whose folder has been deleted. A folder that exists
+    /// but is empty may be an unmounted disk, so its member is kept.
     fn forget_deleted_members(&mut self) {
         let (dir, notes) = (&self.dir, &mut self.notes);
         self.members.retain(|id, member| {
@@ -309,7 +310,8 @@ impl LocalBackend {
         member.record.started = true;
         member.stage = desired.voter.stage;
         member.record.template_hash = Some(desired.template(member.record.role).hash.clone());
-        // Recorded before the start: a member that may have run must never be mistaken for a new one.
+        // Recorded before the start: a member that may have run must never be mistaken for a new
+        // one.
         write_yaml(&member_dir.record_file(), &member.record)?;
         member.process.start(&node, &member_dir)
     }
@@ -379,7 +381,8 @@ impl LocalBackend {
             let answer = reports.get(id).map(|report| report.answer.clone());
             let ready = member.ready(answer.as_ref().map(|answer| answer.state));
             let record = &member.record;
-            // A server drops `peerType` from its file when it joins, as Apache's does. That is no reason to restart it.
+            // A server drops `peerType` from its file when it joins, as Apache's does. That is no
+            // reason to restart it.
             let serves = answer
                 .as_ref()
                 .is_some_and(|it| it.state != State::NotServing);
@@ -412,7 +415,8 @@ impl LocalBackend {
         observed
     }
 
-    /// Writes the sites' Secrets, and marks the voters' files that let in other sites. Both follow from the certificates.
+    /// Writes the sites' Secrets, and marks the voters' files that let in other sites. Both follow
+    /// from the certificates.
     fn keep_sites(
         &self,
         cluster: &Cluster,
@@ -433,7 +437,8 @@ impl LocalBackend {
         self.sites.offer(cluster, observed, store, &secret)
     }
 
-    /// Finds out what the members' disks hold. A server whose `dataDir` was emptied lacks its id, so it cannot start and tell.
+    /// Finds out what the members' disks hold. A server whose `dataDir` was emptied lacks its id,
+    /// so it cannot start and tell.
     async fn ask_disks(&self, observed: &Observed) -> BTreeMap<ServerId, Disk> {
         let metrics = async |id| {
             let port = self.members.get(&id)?.record.metrics_port;

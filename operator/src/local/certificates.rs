@@ -1,4 +1,5 @@
-//! Keeps an ensemble's certificates in `DIR/tls`, with a folder for each Secret. Only their owner may read the files.
+//! Keeps an ensemble's certificates in `DIR/tls`, with a folder for each Secret. Only their owner
+//! may read the files.
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder};
@@ -55,7 +56,8 @@ impl Folder {
         Ok(())
     }
 
-    /// Compares the certificates with what the members need and report. A step that has failed gives way once.
+    /// Compares the certificates with what the members need and report. A step that has failed
+    /// gives way once.
     pub(super) fn review(
         &mut self,
         cluster: &Cluster,
@@ -130,8 +132,8 @@ pub(super) fn write_all(folder: &Path, files: &Files) -> io::Result<()> {
         .iter()
         .filter(|(name, it)| before.get(*name) != Some(it))
         .collect();
-    // The CAs come last. If the operator is killed before, they are still news, and the clients' time begins anew.
-    // Only a site's edition follows them, because it vouches for the other files.
+    // The CAs come last. If the operator is killed before, they are still news, and the clients'
+    // time begins anew. Only a site's edition follows them, because it vouches for the other files.
     changed.sort_by_key(|(name, _)| (*name == EDITION, *name == TRUST_FILE));
     for (name, content) in changed {
         write_private(&temporary, content)?;

@@ -46,7 +46,8 @@ pub(super) fn render(
     // All followers would need the same port of this machine.
     template.keys.remove(OBSERVER_PORT);
     if template.stage.has_tls() {
-        // From one voter to three, the new members follow before the membership has them. Only a name lets them in then.
+        // From one voter to three, the new members follow before the membership has them. Only a
+        // name lets them in then.
         template.allow_from(MEMBER_NAME);
     }
     if template.keys["admin.enableServer"] != "false" {
@@ -66,10 +67,11 @@ pub(super) fn render(
     zoo_cfg(&template, &place, role, &source)
 }
 
-/// Where a member gets the membership from. The list that it wrote itself is kept, because with another one it might
-/// form a quorum unknown to the others. Two kinds of members cannot do that and get the committed membership: those
-/// that do not vote, and those that were promoted before they had written their own entry. No server starts without
-/// that entry, so it is added to its own list if the committed one is unknown.
+/// Where a member gets the membership from. The list that it wrote itself is kept, because with
+/// another one it might form a quorum unknown to the others. Two kinds of members cannot do that
+/// and get the committed membership: those that do not vote, and those that were promoted before
+/// they had written their own entry. No server starts without that entry, so it is added to its own
+/// list if the committed one is unknown.
 fn membership_source(
     member_dir: &MemberDir,
     record: &MemberRecord,

@@ -207,14 +207,15 @@ impl MemberDir {
         Some(bytes.into_iter().map(char::from).collect())
     }
 
-    /// The lines of its `zoo.cfg` that define the membership, and that membership. It may be in a dynamic file that the
-    /// lines name.
+    /// The lines of its `zoo.cfg` that define the membership, and that membership. It may be in a
+    /// dynamic file that the lines name.
     pub(super) fn kept_membership(&self) -> Option<(Vec<String>, Membership)> {
         const DYNAMIC: &str = "dynamicConfigFile=";
         let mut lines = membership_lines(&self.read_zoo_cfg()?);
         let text = match lines.iter_mut().find(|line| line.starts_with(DYNAMIC)) {
             Some(line) => {
-                // The file is always beside `zoo.cfg`, even if the folder was moved. Its own name needs no escapes.
+                // The file is always beside `zoo.cfg`, even if the folder was moved. Its own name
+                // needs no escapes.
                 let file = self.path.join(line.rsplit(['/', '=']).next()?);
                 *line = format!("{DYNAMIC}{}", escaped(&file.to_string_lossy()));
                 fs::read_to_string(file).ok()?
@@ -243,7 +244,8 @@ pub(super) fn folder(chosen: Option<&Path>, name: &str) -> PathBuf {
     chosen.map_or_else(|| format!("{name}.zke").into(), Path::to_owned)
 }
 
-/// The manifest that was last in force in a folder. A damaged file is reported when the folder is opened.
+/// The manifest that was last in force in a folder. A damaged file is reported when the folder is
+/// opened.
 pub(super) fn last_manifest(folder: &Path) -> Option<ZooKeeperEnsemble> {
     read_status(&folder.join(STATUS_FILE)).ok()?
 }
@@ -277,8 +279,8 @@ pub(super) fn write_yaml<T: Serialize>(path: &Path, value: &T) -> Result<(), Bac
     )
 }
 
-/// Writes the status. This happens often, so it does not wait for the disk, which the members need for their logs. A
-/// crash of the machine may undo the write.
+/// Writes the status. This happens often, so it does not wait for the disk, which the members need
+/// for their logs. A crash of the machine may undo the write.
 pub(super) fn write_status<T: Serialize>(path: &Path, value: &T) -> Result<(), BackendError> {
     replace(
         path,
@@ -287,7 +289,8 @@ pub(super) fn write_status<T: Serialize>(path: &Path, value: &T) -> Result<(), B
     )
 }
 
-/// Writes a file atomically: readers, and a restart after a crash, see either the old or the new content.
+/// Writes a file atomically: readers, and a restart after a crash, see either the old or the new
+/// content.
 pub(super) fn write_atomically(path: &Path, text: &str) -> Result<(), BackendError> {
     replace(path, text, true)
 }

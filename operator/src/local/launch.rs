@@ -1,7 +1,7 @@
 //! Starts a member's program so that it dies with the operator.
 //!
-//! The operator runs itself with a hidden subcommand that calls this, because only the child can ask the system to be
-//! killed when its parent dies. Only Linux offers that.
+//! The operator runs itself with a hidden subcommand that calls this, because only the child can
+//! ask the system to be killed when its parent dies. Only Linux offers that.
 
 use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
@@ -10,8 +10,8 @@ use std::process::Command;
 
 use rustix::process::{self, Pid};
 
-/// Replaces this process by `NODE serve ZOO_CFG`, which is killed when the process `parent` dies. Returns only on
-/// failure.
+/// Replaces this process by `NODE serve ZOO_CFG`, which is killed when the process `parent` dies.
+/// Returns only on failure.
 pub fn launch(parent: i32, node: &Path, zoo_cfg: &Path) -> std::io::Error {
     launch_task(parent, node, &[OsStr::new("serve"), zoo_cfg.as_os_str()])
 }

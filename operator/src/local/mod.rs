@@ -1,8 +1,9 @@
 //! The ensemble as processes on this machine.
 //!
-//! `DIR` holds everything: `ensemble.yaml` (the first membership), `super-password`, `status.yaml` (the object with its
-//! status), `tls` (the certificates) and a folder `member-N` for each member (its record, its `zoo.cfg`, its data, its log). After a restart the
-//! operator reads its state from there. The processes never outlive the operator.
+//! `DIR` holds everything: `ensemble.yaml` (the first membership), `super-password`, `status.yaml`
+//! (the object with its status), `tls` (the certificates) and a folder `member-N` for each member
+//! (its record, its `zoo.cfg`, its data, its log). After a restart the operator reads its state
+//! from there. The processes never outlive the operator.
 
 mod backend;
 mod certificates;
@@ -53,7 +54,8 @@ pub struct Options {
     /// The server's program [default: zookeeper-node beside this program, or else on PATH].
     #[arg(long, value_name = "PATH")]
     pub node_binary: Option<PathBuf>,
-    /// Address for the page and /metrics [default: a free port of 127.0.0.1, which stays the same from run to run].
+    /// Address for the page and /metrics [default: a free port of 127.0.0.1, which stays the same
+    /// from run to run].
     #[arg(long, value_name = "ADDRESS")]
     pub http: Option<SocketAddr>,
 }
@@ -207,7 +209,8 @@ async fn one_pass(
     if let (Some(step), Some(done)) = (&plan.next, &done) {
         board.step(name, step, plan.cause.as_ref(), done, now);
     }
-    // A pass asks every member, and all share this machine. So the questions of a second stay about as many as for ten members.
+    // A pass asks every member, and all share this machine. So the questions of a second stay about
+    // as many as for ten members.
     let slower = (observed.members.len() as u32).div_ceil(10).clamp(1, 15);
     match (done, plan.waiting) {
         (Some(Err(error)), _) => {

@@ -1,5 +1,5 @@
-//! Finds free ports that stay free. They are outside the range that the system uses for outgoing connections, so a
-//! member finds its port free after a restart.
+//! Finds free ports that stay free. They are outside the range that the system uses for outgoing
+//! connections, so a member finds its port free after a restart.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -74,7 +74,8 @@ impl Process {
             .stdin(Stdio::null())
             .stdout(log.try_clone().map_err(failed())?)
             .stderr(log)
-            // Ctrl-C in the terminal must only reach the operator, which then stops its members gracefully.
+            // Ctrl-C in the terminal must only reach the operator, which then stops its members
+            // gracefully.
             .process_group(0)
             .spawn()
             .map_err(failed())?;
@@ -173,7 +174,8 @@ impl Process {
             .and_then(Child::id)
             .and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
         if let Some(pid) = pid {
-            // The process is our child and not reaped yet, so its pid cannot have been reused. It may already be dead.
+            // The process is our child and not reaped yet, so its pid cannot have been reused. It
+            // may already be dead.
             let _ = kill_process(pid, signal);
         }
     }

@@ -7,7 +7,8 @@ use rustix::fs::{Access, access};
 
 /// The places in which the server is looked for, in this order.
 pub(super) struct Places {
-    /// This program's file, after all symbolic links. The server beside it is most likely of the same release.
+    /// This program's file, after all symbolic links. The server beside it is most likely of the
+    /// same release.
     own: PathBuf,
     /// This program as it was called, which may be a symbolic link.
     called: PathBuf,
@@ -29,7 +30,8 @@ impl Places {
             .into_iter()
             .filter_map(|program| program.parent().map(Path::to_owned))
             .chain(std::env::split_paths(&self.path))
-            // A call by the bare name, or an empty PATH, must not run a program from the current folder.
+            // A call by the bare name, or an empty PATH, must not run a program from the current
+            // folder.
             .filter(|folder| folder != OsStr::new(""))
             .find_map(|folder| runnable(&folder.join(name)))
     }

@@ -1,4 +1,5 @@
-//! Sites on this machine. A Secret is a folder: home writes `DIR/NAME-site-SITE`, and a site reads a copy beside its manifest.
+//! Sites on this machine. A Secret is a folder: home writes `DIR/NAME-site-SITE`, and a site reads
+//! a copy beside its manifest.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -31,7 +32,8 @@ impl SiteFolders {
         Ok(Self { dir, port })
     }
 
-    /// Gives the manifest of a site what its Secret says. The members get a copy, so a mistake in it stops nobody.
+    /// Gives the manifest of a site what its Secret says. The members get a copy, so a mistake in
+    /// it stops nobody.
     pub(super) fn complete(
         &self,
         cluster: &mut Cluster,

@@ -1,4 +1,5 @@
-//! The processes that run `zke`: the shipper and the seed. They share the operator's environment and current folder.
+//! The processes that run `zke`: the shipper and the seed. They share the operator's environment
+//! and current folder.
 
 use std::fs;
 use std::path::PathBuf;
@@ -54,8 +55,8 @@ impl Tasks {
         }
     }
 
-    /// Tells the state of the seed and the shipper, and starts or stops the shipper. That is no step, because its failure must hold up
-    /// nothing.
+    /// Tells the state of the seed and the shipper, and starts or stops the shipper. That is no
+    /// step, because its failure must hold up nothing.
     pub(super) async fn keep(
         &mut self,
         dir: &Dir,
@@ -76,7 +77,8 @@ impl Tasks {
         match task {
             _ if cluster.paused => {}
             Task::Absent => {
-                // Only this folder has the password. A new one may get it later, and has nothing to ship until then.
+                // Only this folder has the password. A new one may get it later, and has nothing to
+                // ship until then.
                 let password = fs::read(dir.path().join("super-password")).ok();
                 self.shipper.owner = password.as_ref().map(hash_of);
                 if let Err(error) = self.shipper.start() {
@@ -150,7 +152,8 @@ fn ship_args(
     let (hosts, dir) = (Vec::from_iter(hosts).join(","), dir.path().display());
     let tls = (cluster.tls.stage.clients != Clients::Plain).then(|| format!("{dir}/tls/client"));
     Some(backup.ship_args(&ShipPlace {
-        // Without members it only looks into the bucket. Its own address is sure to lead to no other ensemble.
+        // Without members it only looks into the bucket. Its own address is sure to lead to no
+        // other ensemble.
         hosts: if hosts.is_empty() { listen } else { &hosts },
         volume: &format!("{dir}/{VOLUME}"),
         password_file: &format!("{dir}/super-password"),

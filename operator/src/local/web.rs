@@ -10,8 +10,8 @@ use crate::monitor::{Monitor, web};
 
 use super::ports::Ports;
 
-/// Serves until the process ends, and returns the address. By default that has the first of the folder's ports that no
-/// member uses, so it stays the same from run to run.
+/// Serves until the process ends, and returns the address. By default that has the first of the
+/// folder's ports that no member uses, so it stays the same from run to run.
 pub(super) async fn serve(
     given: Option<SocketAddr>,
     mut ports: Ports,

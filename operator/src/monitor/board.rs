@@ -100,7 +100,8 @@ impl Board {
         });
     }
 
-    /// Shows an ensemble by its stored status, after a pass that has failed. `cluster` is its last valid manifest.
+    /// Shows an ensemble by its stored status, after a pass that has failed. `cluster` is its last
+    /// valid manifest.
     pub fn show_stored(
         &self,
         name: &Name,
@@ -112,7 +113,8 @@ impl Board {
             |it: &ZooKeeperEnsembleStatus| it.leader_changes.planned + it.leader_changes.unplanned;
         self.change(name, |entry| {
             entry.error = error.map(ToString::to_string);
-            // The status may come from a cache that lags. A counter that falls and rises again would page somebody.
+            // The status may come from a cache that lags. A counter that falls and rises again
+            // would page somebody.
             if changes(status) < changes(&entry.status) || status.epoch < entry.status.epoch {
                 return;
             }

@@ -1,7 +1,8 @@
 //! Shows the ensembles to Prometheus and to people, the same for every backend.
 //!
-//! Passes write to the [`board`]. `series` makes metrics of it, and [`web`] sends it to the page. Neither asks a member
-//! or the API server, so watching costs the ensembles nothing. [`metrics`] has the metrics of the process itself.
+//! Passes write to the [`board`]. `series` makes metrics of it, and [`web`] sends it to the page.
+//! Neither asks a member or the API server, so watching costs the ensembles nothing. [`metrics`]
+//! has the metrics of the process itself.
 
 pub mod board;
 pub mod metrics;

@@ -1,4 +1,5 @@
-//! The runbooks that the page links to. They are built in, because the page loads nothing from elsewhere, and must help in any cluster.
+//! The runbooks that the page links to. They are built in, because the page loads nothing from
+//! elsewhere, and must help in any cluster.
 
 use axum::extract::Path;
 use axum::http::StatusCode;

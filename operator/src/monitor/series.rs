@@ -1,5 +1,5 @@
-//! The metrics of the ensembles, one row of a table each. They are made from the board at every scrape, so no series
-//! outlives what it describes.
+//! The metrics of the ensembles, one row of a table each. They are made from the board at every
+//! scrape, so no series outlives what it describes.
 
 use prometheus::Registry;
 use prometheus::proto::MetricFamily;
@@ -283,7 +283,8 @@ fn verdict(change: &LeaderChange) -> Vec<String> {
     ]
 }
 
-/// Seconds without a leader. They count from the time in the status, so they survive a restart of the operator.
+/// Seconds without a leader. They count from the time in the status, so they survive a restart of
+/// the operator.
 fn leaderless(entry: &Entry, now: Now) -> Vec<Series> {
     let mut conditions = entry.status.conditions.iter();
     let lost = conditions.find(|it| it.type_ == "Available" && it.status != "True");
@@ -293,7 +294,8 @@ fn leaderless(entry: &Entry, now: Now) -> Vec<Series> {
     one(lost.map_or(0, |lost| since_s(lost.last_transition_time.0, now)))
 }
 
-/// Each kind has a series for `done` from the start, or Prometheus would not see its first step as an increase.
+/// Each kind has a series for `done` from the start, or Prometheus would not see its first step as
+/// an increase.
 fn steps(entry: &Entry, _: Now) -> Vec<Series> {
     let mut all = Vec::new();
     for kind in Step::KINDS {

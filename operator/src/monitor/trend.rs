@@ -41,7 +41,8 @@ impl Trend {
         self.latency_us = self.latency_us.max(micros);
     }
 
-    /// Notes what a pass has seen: the leader's zxid, the greatest lag, and the load of all members.
+    /// Notes what a pass has seen: the leader's zxid, the greatest lag, and the load of all
+    /// members.
     pub(super) fn note(
         &mut self,
         zxid: Option<u64>,

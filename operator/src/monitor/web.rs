@@ -1,4 +1,5 @@
-//! Serves the page at `/`, its server-sent events at `/events`, and the metrics. Nothing here changes anything.
+//! Serves the page at `/`, its server-sent events at `/events`, and the metrics. Nothing here
+//! changes anything.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -39,7 +40,8 @@ pub async fn serve(listener: TcpListener, routes: Router) {
     web::serve(listener, routes, CONNECTIONS_MAX).await;
 }
 
-/// The answer to `/metrics`. Callers take turns, and get at most half of the thread, which also renews the lease.
+/// The answer to `/metrics`. Callers take turns, and get at most half of the thread, which also
+/// renews the lease.
 pub async fn metrics_page(monitor: Monitor) -> Response {
     static TURN: Mutex<()> = Mutex::const_new(());
     let (_turn, began) = (TURN.lock().await, Instant::now());
@@ -51,7 +53,8 @@ pub async fn metrics_page(monitor: Monitor) -> Response {
     }
 }
 
-/// The page. The browser runs no script and applies no style but the two that carry this answer's nonce.
+/// The page. The browser runs no script and applies no style but the two that carry this answer's
+/// nonce.
 async fn page() -> Response {
     let nonce = match new_password() {
         Ok(nonce) => nonce,
@@ -91,7 +94,8 @@ async fn events(State((monitor, streams)): State<(Monitor, Arc<Semaphore>)>) -> 
     ([("x-accel-buffering", "no")], Sse::new(events)).into_response()
 }
 
-/// An open page. An event is only made when the last one is on its way, so nothing piles up for a slow one.
+/// An open page. An event is only made when the last one is on its way, so nothing piles up for a
+/// slow one.
 struct Viewer {
     monitor: Monitor,
     sent: BTreeMap<Name, Sent>,

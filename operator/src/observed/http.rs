@@ -1,4 +1,5 @@
-//! Asks over HTTP: the shipper for its state, and a member that does not serve for its data. Only its metrics tell that.
+//! Asks over HTTP: the shipper for its state, and a member that does not serve for its data. Only
+//! its metrics tell that.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -30,9 +30,10 @@ pub struct Report {
 }
 
 impl Report {
-    /// True if this is the answer of member `id` of the ensemble whose members have these addresses. By now its address may
-    /// lead to another process, of this ensemble or of another. Any server in the membership shows which ensemble it is:
-    /// one that joins a single voter does not list itself.
+    /// True if this is the answer of member `id` of the ensemble whose members have these
+    /// addresses. By now its address may lead to another process, of this ensemble or of another.
+    /// Any server in the membership shows which ensemble it is: one that joins a single voter does
+    /// not list itself.
     pub fn is_of(&self, id: ServerId, address_of: impl Fn(ServerId) -> Option<Address>) -> bool {
         let is_ours = |(id, server): (&ServerId, &Server)| {
             address_of(*id).is_some_and(|ours| ours.is_same_place(&server.address))
@@ -47,8 +48,8 @@ impl Report {
 pub async fn ask(contact: &Contact) -> Option<Report> {
     let srvr = four_letter_word(contact, "srvr").await?;
     let (state, zxid) = parse_srvr(&srvr)?;
-    // If each observer listed all the others, a pass would grow with the square of their number. Apache's servers may cut their
-    // answer short if more than the word arrives.
+    // If each observer listed all the others, a pass would grow with the square of their number.
+    // Apache's servers may cut their answer short if more than the word arrives.
     let is_observer = matches!(state, State::Observer | State::Unconfirmed);
     let word = match is_observer && srvr.contains(OWN_VERSION) {
         true => SHORT_CONF,
@@ -58,8 +59,8 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
     // A read-only member answers `conf`, but its membership may be outdated.
     let current = conf.as_deref().filter(|_| state != State::NotServing);
     let membership = current.and_then(membership_in);
-    // A single voter confirms its membership by itself. Once it has proposed another, it may need servers that are not
-    // in it, and those must not be stopped or deleted.
+    // A single voter confirms its membership by itself. Once it has proposed another, it may need
+    // servers that are not in it, and those must not be stopped or deleted.
     let proposes = state == State::Leader
         && conf
             .as_deref()
@@ -95,7 +96,8 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
     })
 }
 
-/// The id of any server, and its `/zookeeper/config`. This takes a session, but no four-letter word.
+/// The id of any server, and its `/zookeeper/config`. This takes a session, but no four-letter
+/// word.
 pub(crate) async fn read_config(
     contact: &Contact,
 ) -> Result<(ServerId, String), node_client::Error> {
@@ -112,8 +114,9 @@ pub(crate) async fn read_config(
     ))
 }
 
-/// Sends a four-letter word, and sends it once more if the answer takes long. A lost packet says nothing about the
-/// member, but the system only retransmits it after a second. The first answer still counts if it arrives.
+/// Sends a four-letter word, and sends it once more if the answer takes long. A lost packet says
+/// nothing about the member, but the system only retransmits it after a second. The first answer
+/// still counts if it arrives.
 pub(crate) async fn four_letter_word(contact: &Contact, word: &str) -> Option<String> {
     let member = endpoint(contact);
     let exchange = || member.four_letter_word(word, ANSWER_MAX);
@@ -129,7 +132,8 @@ pub(crate) async fn four_letter_word(contact: &Contact, word: &str) -> Option<St
     (!answer.is_empty()).then_some(answer)
 }
 
-/// Mode and zxid of an answer to `srvr`. A member only counts as not serving if it says so explicitly.
+/// Mode and zxid of an answer to `srvr`. A member only counts as not serving if it says so
+/// explicitly.
 fn parse_srvr(answer: &str) -> Option<(State, u64)> {
     let srvr = Srvr(answer);
     if srvr.is_not_serving() {
@@ -279,7 +283,8 @@ mod tests {
                 &srvr[..end]
             );
         }
-        // A membership that was never reconfigured has version 0, which must not be confused with a missing version.
+        // A membership that was never reconfigured has version 0, which must not be confused with a
+        // missing version.
         let conf = "serverId=1\nmembership: \nserver.1=h:1:2:participant\nserver.2=i:1:2:participant\nversion=0";
         for end in 0..conf.len() {
             assert_eq!(membership_in(&conf[..end]), None, "{:?}", &conf[..end]);

@@ -8,7 +8,8 @@ use crate::observed::query::Report;
 use crate::observed::{Answer, Observed};
 use crate::wanted::cluster::Cluster;
 
-/// The answers of the source's voters. After the promotion they are asked for as long as the manifest names them.
+/// The answers of the source's voters. After the promotion they are asked for as long as the
+/// manifest names them.
 pub(crate) async fn ask_source(
     cluster: &Cluster,
     observed: &Observed,

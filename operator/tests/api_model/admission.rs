@@ -1,4 +1,5 @@
-//! What stands between a request and the store, in the real order: mutating webhooks, validation, refusing webhooks, the quota.
+//! What stands between a request and the store, in the real order: mutating webhooks, validation,
+//! refusing webhooks, the quota.
 
 use serde_json::{Value, json};
 
@@ -56,7 +57,8 @@ impl World {
         Ok(object)
     }
 
-    /// The ResourceQuotas for pods. Each resource has its own, so that a refusal by one hides the next.
+    /// The ResourceQuotas for pods. Each resource has its own, so that a refusal by one hides the
+    /// next.
     pub fn list_quotas(&self) -> Value {
         let items = self
             .quotas_for("pods")

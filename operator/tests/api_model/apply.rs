@@ -1,5 +1,5 @@
-//! Server-side apply with force by a single field manager. Fields that it applies are set, fields that it applied
-//! before and now leaves out are removed, and fields of others stay.
+//! Server-side apply with force by a single field manager. Fields that it applies are set, fields
+//! that it applied before and now leaves out are removed, and fields of others stay.
 
 use serde_json::{Map, Value};
 
@@ -30,7 +30,8 @@ pub fn merge(live: &mut Value, before: Option<&Value>, new: &Value) {
     }
 }
 
-/// In a map with arbitrary keys only the applied keys are removed; everything else is removed as a whole.
+/// In a map with arbitrary keys only the applied keys are removed; everything else is removed as a
+/// whole.
 fn leave_out(live: &mut Map<String, Value>, field: &str, before: &Value) {
     let free = matches!(field, "labels" | "annotations");
     if let (true, Value::Object(before), Some(Value::Object(target))) =
@@ -87,7 +88,8 @@ fn same(left: &Value, right: &Value, keys: &[&str]) -> bool {
     keys.iter().all(|key| field(left, key) == field(right, key))
 }
 
-/// The keys that identify the items of a list. `None` if the list is replaced as a whole; empty if it is a set.
+/// The keys that identify the items of a list. `None` if the list is replaced as a whole; empty if
+/// it is a set.
 fn keys_of(field: &str) -> Option<&'static [&'static str]> {
     Some(match field {
         "containers" | "initContainers" | "volumes" | "env" | "imagePullSecrets" => &["name"],

@@ -1,5 +1,6 @@
-//! The state of an operator's watches. Each resource is shown at some version, which never goes back. Different
-//! resources may be at different versions, and objects that came and went in between are never seen.
+//! The state of an operator's watches. Each resource is shown at some version, which never goes
+//! back. Different resources may be at different versions, and objects that came and went in
+//! between are never seen.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

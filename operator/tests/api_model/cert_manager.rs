@@ -1,5 +1,5 @@
-//! cert-manager, with a CA for each issuer. It answers new and changed Certificates, and renews when a third of the
-//! lifetime is left.
+//! cert-manager, with a CA for each issuer. It answers new and changed Certificates, and renews
+//! when a third of the lifetime is left.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -9,7 +9,8 @@ use super::store::Key;
 use super::world::{Volume, World};
 
 impl World {
-    /// Provisions the volume of a claim. A volume on a node's own disk can only be used on that node.
+    /// Provisions the volume of a claim. A volume on a node's own disk can only be used on that
+    /// node.
     fn provision(&mut self, key: &Key, uid: &str, class: &Value) -> String {
         let name = format!("pv-{uid}");
         let mut volume = json!({"metadata": {}, "spec": {}});

@@ -8,8 +8,8 @@ use super::ensemble::{Kind, Mode, Server};
 use super::world::{Volume, World};
 
 impl World {
-    /// Begins a history if all voters that a server knows have none either. If one of them has a history, the server
-    /// takes part without a vote.
+    /// Begins a history if all voters that a server knows have none either. If one of them has a
+    /// history, the server takes part without a vote.
     pub fn begin_anew(&mut self) {
         let has_none = |server: &Server| {
             let volume = self.volumes.get(&server.volume);
@@ -266,7 +266,8 @@ impl World {
     }
 }
 
-/// The mode of a learner that has caught up. A learner that is not in the membership follows without a vote.
+/// The mode of a learner that has caught up. A learner that is not in the membership follows
+/// without a vote.
 fn joined_as(committed: &Membership, server: &Server) -> Mode {
     match committed.role(ServerId(server.id)) {
         Some(Role::Observer) => Mode::Observing,

@@ -1,5 +1,5 @@
-//! The servers in the pods, reduced to membership and data: the content of each disk, and acknowledged writes. The
-//! model knows the truth; an operator only sees what members report.
+//! The servers in the pods, reduced to membership and data: the content of each disk, and
+//! acknowledged writes. The model knows the truth; an operator only sees what members report.
 
 use std::collections::BTreeMap;
 
@@ -468,7 +468,8 @@ impl World {
         next.servers.extend(joining.servers);
         next.servers.retain(|id, _| !change.leaving.contains(id));
         super::safety::before_reconfiguration(self, &committed, &next);
-        // Only followers are asked to ack a proposal, so an observer cannot support its own promotion.
+        // Only followers are asked to ack a proposal, so an observer cannot support its own
+        // promotion.
         if self.votes_synced(&committed) < committed.quorum()
             || self.votes_synced(&next) < next.quorum()
         {
@@ -495,8 +496,8 @@ impl World {
             let role = next.role(ServerId(server.id));
             let leads = self.ensemble.leader.as_ref() == Some(&pod);
             match (role, server.mode) {
-                // A leader that is no longer a voter resigns. A server whose role changes is away for less than a
-                // moment.
+                // A leader that is no longer a voter resigns. A server whose role changes is away
+                // for less than a moment.
                 (None | Some(Role::Observer), _) if leads => {
                     server.mode = Mode::Looking;
                     self.ensemble.leader = None;

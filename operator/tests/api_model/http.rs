@@ -1,5 +1,5 @@
-//! The API server's HTTP interface: answers the requests of `kube` from the store. An operator may die during a
-//! request, and requests may fail although they were carried out.
+//! The API server's HTTP interface: answers the requests of `kube` from the store. An operator may
+//! die during a request, and requests may fail although they were carried out.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
@@ -25,7 +25,8 @@ pub struct Life {
     pub id: u64,
     /// Notified when the operator dies.
     pub died: Arc<Notify>,
-    /// Admits one request for each permit, for tests in which the order of two operators' requests matters.
+    /// Admits one request for each permit, for tests in which the order of two operators' requests
+    /// matters.
     pub gate: Option<Arc<Semaphore>>,
 }
 
@@ -70,7 +71,8 @@ impl Life {
         }
     }
 
-    /// Waits until this request may go ahead, and decides its fate. Returns only to operators that are alive.
+    /// Waits until this request may go ahead, and decides its fate. Returns only to operators that
+    /// are alive.
     async fn begin(&self, what: &str, writes: bool) -> Fate {
         if let Some(gate) = &self.gate {
             gate.acquire().await.expect("a gate stays").forget();
@@ -80,7 +82,8 @@ impl Life {
         }
         let mut world = self.world.lock();
         world.requests += 1;
-        // The slices of aliases are not watched, so they are applied every few seconds, also at rest.
+        // The slices of aliases are not watched, so they are applied every few seconds, also at
+        // rest.
         world.writes += u64::from(writes && !what.contains(" endpointslices/"));
         // An event changes nothing else, so the world before and after it is the same.
         if writes && !what.contains(" events/") {
@@ -105,7 +108,8 @@ impl Life {
         std::future::pending().await
     }
 
-    /// Exposes an operation other than HTTP to the same fates. `None` means that there was no answer.
+    /// Exposes an operation other than HTTP to the same fates. `None` means that there was no
+    /// answer.
     pub async fn request<T>(
         &self,
         what: &str,

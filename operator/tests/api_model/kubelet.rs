@@ -1,4 +1,5 @@
-//! The kubelets, as far as members notice them: they pull images, and start, restart and stop processes.
+//! The kubelets, as far as members notice them: they pull images, and start, restart and stop
+//! processes.
 
 use std::sync::Arc;
 
@@ -286,7 +287,8 @@ impl World {
         map["data"]["zoo.cfg"].as_str().map(str::to_owned)
     }
 
-    /// The superuser's digest in the mounted Secret, as a line of `zoo.cfg`. Empty if there is none.
+    /// The superuser's digest in the mounted Secret, as a line of `zoo.cfg`. Empty if there is
+    /// none.
     fn digest_line(&self, key: &Key, pod: &Value) -> String {
         let read = || {
             let name =

@@ -1,6 +1,6 @@
-//! A model of Kubernetes without machines: an API server, the relevant controllers and kubelets, and the ensemble in
-//! the pods. It is single-threaded and has no clock or randomness of its own, so the same calls always give the same
-//! result.
+//! A model of Kubernetes without machines: an API server, the relevant controllers and kubelets,
+//! and the ensemble in the pods. It is single-threaded and has no clock or randomness of its own,
+//! so the same calls always give the same result.
 
 #![allow(unreachable_pub)]
 

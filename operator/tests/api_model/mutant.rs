@@ -1,4 +1,5 @@
-//! Bugs that the campaign must find. Each alters the operator's requests on their way, so the operator itself has no switch.
+//! Bugs that the campaign must find. Each alters the operator's requests on their way, so the
+//! operator itself has no switch.
 
 use serde_json::{Value, json};
 

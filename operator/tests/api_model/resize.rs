@@ -11,7 +11,8 @@ use super::store::{Key, Refusal, remove};
 use super::world::World;
 
 impl World {
-    /// Replaces the resources of a pod's first container. Its class of service cannot change, and nothing can be taken away.
+    /// Replaces the resources of a pod's first container. Its class of service cannot change, and
+    /// nothing can be taken away.
     pub fn resize(&mut self, key: &Key, patch: &Value) -> Result<Arc<Value>, Refusal> {
         let live = self.store.get(key)?;
         let mut pod = Value::clone(&live);

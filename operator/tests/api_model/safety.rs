@@ -1,5 +1,5 @@
-//! Checks every request of an operator, as it is made, against the model's true state: it must never cost data or the
-//! quorum.
+//! Checks every request of an operator, as it is made, against the model's true state: it must
+//! never cost data or the quorum.
 
 use std::collections::BTreeSet;
 
@@ -86,8 +86,8 @@ fn before_stop(world: &mut World, key: &Key, pod: &Value) {
         return;
     };
     let Some(id) = member_of(pod) else { return };
-    // A member that is stopped for good must not be needed, because its claim is deleted with the pod.
-    // After a loss, a pod that has found no node keeps nothing that a quorum could use.
+    // A member that is stopped for good must not be needed, because its claim is deleted with the
+    // pod. After a loss, a pod that has found no node keeps nothing that a quorum could use.
     let is_stranded = world.ensemble.robbed && pod["spec"]["nodeName"].is_null();
     if !is_stranded && world.is_doomed(id.0) && committed.role(id) == Some(Role::Voter) {
         let left = world
@@ -151,7 +151,8 @@ fn is_going(world: &World, id: ServerId) -> bool {
     pod.is_some_and(|pod| !pod["metadata"]["deletionTimestamp"].is_null())
 }
 
-/// Voters that are about to elect a leader or to follow also form a quorum, though none of them serves yet.
+/// Voters that are about to elect a leader or to follow also form a quorum, though none of them
+/// serves yet.
 fn before_quorum_goes(world: &mut World, key: &Key, id: ServerId, committed: &Membership) {
     let up = |id: &ServerId| {
         let server = world.server(*id);
@@ -196,8 +197,8 @@ fn before_loss(world: &mut World, key: &Key, uid: &str) {
     }
 }
 
-/// Only one vote may change at a time, and the remaining voters must form a quorum. Between one voter and three there must
-/// be no two, because the loss of either would end the ensemble.
+/// Only one vote may change at a time, and the remaining voters must form a quorum. Between one
+/// voter and three there must be no two, because the loss of either would end the ensemble.
 pub fn before_reconfiguration(world: &mut World, committed: &Membership, next: &Membership) {
     let set = |membership: &Membership| membership.voters().collect::<BTreeSet<_>>();
     let (before, after) = (set(committed), set(next));

@@ -1,4 +1,5 @@
-//! A second container in a member's pod. With the image `fails-after:SECONDS` it keeps crashing after that time.
+//! A second container in a member's pod. With the image `fails-after:SECONDS` it keeps crashing
+//! after that time.
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};

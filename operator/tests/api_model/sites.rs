@@ -1,5 +1,5 @@
-//! The far side of sites. For a home, that is one member of each site, with the Secret that was last carried there. For a site, the
-//! source is its home.
+//! The far side of sites. For a home, that is one member of each site, with the Secret that was
+//! last carried there. For a site, the source is its home.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,8 @@ impl World {
         std::mem::replace(&mut self.sites.carried, carried) != self.sites.carried
     }
 
-    /// Checks that a site that home has heard can go on trusting each voter, however long its next Secret takes.
+    /// Checks that a site that home has heard can go on trusting each voter, however long its next
+    /// Secret takes.
     pub fn tick_sites(&mut self) {
         if !self.sites.are_served_by_hand {
             self.carry_secrets();

@@ -1,4 +1,5 @@
-//! The ensemble elsewhere that a standby follows. It has three voters, and takes the clients' writes until the promotion.
+//! The ensemble elsewhere that a standby follows. It has three voters, and takes the clients'
+//! writes until the promotion.
 
 use operator::observed::query::Report;
 use operator::observed::{Answer, State};
@@ -14,7 +15,8 @@ pub struct Source {
     pub is_cut_off: bool,
     /// Its last transaction.
     pub zxid: u64,
-    /// As a home: the edition of its last Secret for the site, and the first one whose key it admits.
+    /// As a home: the edition of its last Secret for the site, and the first one whose key it
+    /// admits.
     pub edition: u32,
     pub revoked_before: u32,
 }
@@ -74,7 +76,8 @@ impl World {
         }
     }
 
-    /// Checks the first leader of a promoted standby, which has `held` writes. It serves only when the others have them, too.
+    /// Checks the first leader of a promoted standby, which has `held` writes. It serves only when
+    /// the others have them, too.
     pub fn leave_source(&mut self, held: u64) {
         if self.source.runs {
             self.violation(

@@ -1,8 +1,9 @@
-//! The StatefulSet `zk` with three of Apache's servers: its controller, its Services and their names, and the scripts that run on
-//! its volumes.
+//! The StatefulSet `zk` with three of Apache's servers: its controller, its Services and their
+//! names, and the scripts that run on its volumes.
 //!
-//! An old server is one of the ensemble's as long as the membership has its name and no member has its id. Otherwise it is a stray.
-//! Strays need nobody else to elect a leader, even with empty volumes.
+//! An old server is one of the ensemble's as long as the membership has its name and no member has
+//! its id. Otherwise it is a stray. Strays need nobody else to elect a leader, even with empty
+//! volumes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -107,7 +108,8 @@ impl World {
         self.chart.named_at.extend(named);
     }
 
-    /// Checks a server that is stopped while all is well. A client that still has its pod's address would wait there in vain.
+    /// Checks a server that is stopped while all is well. A client that still has its pod's address
+    /// would wait there in vain.
     pub fn before_silence(&mut self, id: ServerId, pod: &Key) {
         let pod_now = self.store.find(pod).into_iter();
         let mut conditions = pod_now
@@ -243,7 +245,8 @@ impl World {
         })
     }
 
-    /// Runs a pod's script in a real shell, on a folder that stands for the old volume. `None` if it fails.
+    /// Runs a pod's script in a real shell, on a folder that stands for the old volume. `None` if
+    /// it fails.
     pub fn run_script(&mut self, pod: &Value) -> Option<()> {
         let claim = claims_of(pod).next().and_then(|name| {
             let key = Key::new("persistentvolumeclaims", "ns", name);
@@ -276,7 +279,8 @@ fn old_config() -> String {
     String::from_iter((1..=SEATS).map(line)) + "version=0"
 }
 
-/// Lays a volume out as Apache's server does, runs the container, and reads back what has become of it.
+/// Lays a volume out as Apache's server does, runs the container, and reads back what has become of
+/// it.
 fn run_on(container: &Value, volume: &mut Volume) -> Option<()> {
     let root = tempfile::tempdir().unwrap();
     let data = root.path().join("old/data/zookeeper");

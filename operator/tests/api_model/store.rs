@@ -1,5 +1,5 @@
-//! The objects of the API server. They are untyped and have versions, generations, owners, finalizers and a history,
-//! from which caches of any age can be built.
+//! The objects of the API server. They are untyped and have versions, generations, owners,
+//! finalizers and a history, from which caches of any age can be built.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

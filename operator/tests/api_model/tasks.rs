@@ -72,7 +72,8 @@ impl World {
         }
     }
 
-    /// Checks that a new history serves only when old sessions are over, and when its seed cannot run again.
+    /// Checks that a new history serves only when old sessions are over, and when its seed cannot
+    /// run again.
     pub fn check_history(&mut self) {
         if self.ensemble.leader.is_none() {
             return;

@@ -1,5 +1,5 @@
-//! TLS in the servers: the stage that each runs with, the certificates that it has loaded, and the rule that all of them
-//! understand each other. No handshake is played.
+//! TLS in the servers: the stage that each runs with, the certificates that it has loaded, and the
+//! rule that all of them understand each other. No handshake is played.
 
 use std::sync::Arc;
 
@@ -46,7 +46,8 @@ impl Tls {
 }
 
 impl World {
-    /// The certificates that a kubelet mounts now. Those from `before` stay if the Secret is missing or broken.
+    /// The certificates that a kubelet mounts now. Those from `before` stay if the Secret is
+    /// missing or broken.
     pub fn certificates_of(
         &self,
         key: &Key,

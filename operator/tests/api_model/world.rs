@@ -1,4 +1,5 @@
-//! The complete state of the model: objects, nodes, volumes, processes, and everything that has gone wrong.
+//! The complete state of the model: objects, nodes, volumes, processes, and everything that has
+//! gone wrong.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -73,7 +74,8 @@ pub struct World {
     pub drain_before_budget: Vec<u32>,
     /// True if cert-manager issues nothing.
     pub cert_manager_is_down: bool,
-    /// True if servers may fail to understand each other, because their certificates were lost or have expired.
+    /// True if servers may fail to understand each other, because their certificates were lost or
+    /// have expired.
     pub tls_may_break: bool,
     pub requests: u64,
     /// The bodies of all requests to the API.
@@ -81,7 +83,8 @@ pub struct World {
     pub writes: u64,
     /// Verbs and resources that were called.
     pub calls: BTreeSet<(String, String)>,
-    /// Snapshots of the world before each write and after the last one of a pass, while they are recorded.
+    /// Snapshots of the world before each write and after the last one of a pass, while they are
+    /// recorded.
     pub recorder: Option<Vec<Self>>,
     /// Violations of the safety rules.
     pub violations: Vec<String>,

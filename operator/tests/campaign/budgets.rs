@@ -46,8 +46,9 @@ fn drains_leave_a_quorum_though_the_operator_dies_at_a_promotion() {
     assert_eq!(lost, [false; 2], "drains took two voters, and the quorum");
 }
 
-/// The newcomers catch up between two passes, so no budget counts them yet. A drain evicts two future voters, or one and a
-/// voter, after the operator has seen them healthy. They still serve when their promotion would arrive.
+/// The newcomers catch up between two passes, so no budget counts them yet. A drain evicts two
+/// future voters, or one and a voter, after the operator has seen them healthy. They still serve
+/// when their promotion would arrive.
 #[test]
 fn a_drain_just_before_a_promotion_leaves_a_quorum() {
     let lost = [(1, 3), (3, 4)].map(|(from, newcomer)| {

@@ -1,4 +1,5 @@
-//! Random ways through a take-over, a promotion and a recovery, with random edits, faults and a careless user.
+//! Random ways through a take-over, a promotion and a recovery, with random edits, faults and a
+//! careless user.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! Thousands of random changes of the spec, with random faults in between. No safety rule may be broken, and in the end
-//! the ensemble must match its last spec.
+//! Thousands of random changes of the spec, with random faults in between. No safety rule may be
+//! broken, and in the end the ensemble must match its last spec.
 
 use std::sync::Arc;
 
@@ -93,7 +93,8 @@ pub async fn settle(sim: &mut Sim, mut now: Value) -> Result<(), String> {
     sim.converge().await
 }
 
-/// Deletes the ensemble and creates it again, at once or later; but not if that would delete its data.
+/// Deletes the ensemble and creates it again, at once or later; but not if that would delete its
+/// data.
 async fn make_anew(sim: &mut Sim, spec: &Value, random: &mut Random) -> Result<(), String> {
     {
         let mut world = sim.world.lock();
@@ -115,7 +116,8 @@ async fn make_anew(sim: &mut Sim, spec: &Value, random: &mut Random) -> Result<(
     Ok(())
 }
 
-/// Injects one of these faults now and then, but never so many that a majority loses its data or the quorum.
+/// Injects one of these faults now and then, but never so many that a majority loses its data or
+/// the quorum.
 pub fn disturb(sim: &mut Sim, random: &mut Random, faults: &[Fault]) {
     if !random.chance(12) {
         return;
@@ -163,7 +165,8 @@ pub fn disturb(sim: &mut Sim, random: &mut Random, faults: &[Fault]) {
             let ticks = 1 + random.below(20) as u32;
             world.note(format!("member {id} is cut off from its peers for {ticks}"));
             each_of(&mut world, id, |server| server.cut = ticks);
-            // Nobody can notice at once, so a moment passes before the operator is held responsible.
+            // Nobody can notice at once, so a moment passes before the operator is held
+            // responsible.
             world.tick();
         }
         Fault::Crash => {
@@ -225,8 +228,8 @@ fn find_nodes(world: &mut World) {
 }
 
 impl World {
-    /// True if the voters that serve and have all data form a quorum without these members. A voter whose claim was
-    /// deleted counts as lost.
+    /// True if the voters that serve and have all data form a quorum without these members. A voter
+    /// whose claim was deleted counts as lost.
     fn solid_without(&self, away: impl Fn(ServerId) -> bool) -> bool {
         let holders = self.holders().into_iter();
         let left = holders.filter(|id| !away(*id) && !self.is_doomed(id.0) && self.serves(*id));
@@ -246,7 +249,8 @@ impl World {
     }
 }
 
-/// The seeds of the stories. `CAMPAIGN_CASES` overrides their number, and `CAMPAIGN_SEED` names a single one.
+/// The seeds of the stories. `CAMPAIGN_CASES` overrides their number, and `CAMPAIGN_SEED` names a
+/// single one.
 pub fn seeds(cases: u64) -> Vec<u64> {
     let number = |name| std::env::var(name).ok()?.parse().ok();
     let all = 1..=number("CAMPAIGN_CASES").unwrap_or(cases);

@@ -53,7 +53,8 @@ pub fn beside_restarts() -> Vec<Scenario> {
     ]
 }
 
-/// An additional voter finds no node. It protects nobody, so the others can still be drained and restarted.
+/// An additional voter finds no node. It protects nobody, so the others can still be drained and
+/// restarted.
 pub fn without_room() -> Vec<Scenario> {
     let more = |world: &mut World| {
         let taken: Vec<String> = (1..=3).map(|id| node_of(world, id)).collect();
@@ -135,8 +136,8 @@ fn lose_label(world: &mut World, id: u32, label: &str) {
     world.store.edit(&World::pod_key(id), lose);
 }
 
-/// A voter whose disk was emptied serves clients, but may get its vote back only after 40 s. The members in the
-/// mode `unheard` do not answer the last query before the drain.
+/// A voter whose disk was emptied serves clients, but may get its vote back only after 40 s. The
+/// members in the mode `unheard` do not answer the last query before the drain.
 fn drain_beside_a_voter_without_a_vote(unheard: Option<Mode>) {
     run(async {
         let mut sim = ensemble(spec(3, 0)).await;

@@ -16,8 +16,9 @@ use super::model::run;
 use super::scenarios::{spec, voters};
 use super::setup::ensemble;
 
-/// The request is delayed, and the manifest asks for one voter again. If the newcomers got their votes while their pods
-/// end, the only voter would lose its quorum. `fault` strikes the pass that is to stop them.
+/// The request is delayed, and the manifest asks for one voter again. If the newcomers got their
+/// votes while their pods end, the only voter would lose its quorum. `fault` strikes the pass that
+/// is to stop them.
 fn take_back_a_promotion(fault: fn(&mut World)) {
     run(async {
         let mut sim = ensemble(spec(1, 0)).await;

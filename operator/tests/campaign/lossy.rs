@@ -1,4 +1,5 @@
-//! Passes a member's answer through real sockets, so that the operator's own query meets a lost packet.
+//! Passes a member's answer through real sockets, so that the operator's own query meets a lost
+//! packet.
 
 use operator::contact::Contact;
 use operator::observed::query::{Report, ask};

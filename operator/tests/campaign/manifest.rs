@@ -1,5 +1,5 @@
-//! Generates random specs from the CRD's own schema: any field may change to any value that its schema allows. Specs
-//! that `validate` rejects are rejected here too, as the API server would do.
+//! Generates random specs from the CRD's own schema: any field may change to any value that its
+//! schema allows. Specs that `validate` rejects are rejected here too, as the API server would do.
 
 use operator::crd::ZooKeeperEnsemble;
 use operator::wanted::cluster::Cluster;
@@ -92,7 +92,8 @@ fn pick_field<'a>(names: &[&'a String], path: &str, random: &mut Random) -> Opti
     random.pick(names).copied()
 }
 
-/// A random value that a schema allows. A few fields have tighter limits here, to keep the model small.
+/// A random value that a schema allows. A few fields have tighter limits here, to keep the model
+/// small.
 fn generate(schema: &Value, path: &str, random: &mut Random, depth: usize) -> Value {
     if let Some(value) = known(path, random) {
         return value;
@@ -209,7 +210,8 @@ fn known(path: &str, random: &mut Random) -> Option<Value> {
         (_, "recoverFrom") => Some(json!({"member": 1 + random.below(3), "zxid": "0x100000000"})),
         (_, "pause") => Some(json!(random.chance(10))),
         (_, "replaceDamaged") => Some(json!(random.chance(90))),
-        // The model's nodes have no labels to select by. Pods that fit on no node have their own scenario.
+        // The model's nodes have no labels to select by. Pods that fit on no node have their own
+        // scenario.
         (_, "nodeSelector") => Some(json!({})),
         (_, "overrides") => one(
             random,

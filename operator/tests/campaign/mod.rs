@@ -1,6 +1,6 @@
-//! Tests the operator against a model of Kubernetes and of the ensemble: every scenario, with a crash after every
-//! request, stale and incomplete caches, rejected and lost requests, two operators at once, and random changes of the
-//! spec.
+//! Tests the operator against a model of Kubernetes and of the ensemble: every scenario, with a
+//! crash after every request, stale and incomplete caches, rejected and lost requests, two
+//! operators at once, and random changes of the spec.
 
 #![allow(unreachable_pub)]
 

@@ -1,5 +1,5 @@
-//! Tests of the model itself: it must answer like a real API server, and its ensemble must lose data when a real one
-//! would.
+//! Tests of the model itself: it must answer like a real API server, and its ensemble must lose
+//! data when a real one would.
 
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service};
 use kube::api::{Api, DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};

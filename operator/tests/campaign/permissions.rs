@@ -53,7 +53,8 @@ pub fn check_all_needed() {
         .filter(|(verb, _)| verb != "list" && verb != "watch")
         // No scenario asks for one. A test on a real cluster creates and deletes one.
         .filter(|(_, resource)| resource != "podmonitors")
-        // A Service stays as long as its ensemble. Some clusters let only those set its owner who may delete it.
+        // A Service stays as long as its ensemble. Some clusters let only those set its owner who
+        // may delete it.
         .filter(|(verb, resource)| verb != "delete" || resource != "services")
         // Only OpenShift asks for it.
         .filter(|(_, resource)| resource != "endpointslices/restricted")

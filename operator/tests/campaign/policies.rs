@@ -1,4 +1,5 @@
-//! Scenarios in a company's cluster: quotas, webhooks and sidecars. No edit may cost more than one member.
+//! Scenarios in a company's cluster: quotas, webhooks and sidecars. No edit may cost more than one
+//! member.
 
 use operator::membership::ServerId;
 use serde_json::{Value, json};

@@ -1,4 +1,5 @@
-//! An operator in the model's world: runs passes of the real code on caches of any age, and can die and start again.
+//! An operator in the model's world: runs passes of the real code on caches of any age, and can die
+//! and start again.
 
 use std::any::{Any, TypeId};
 use std::cell::RefCell;

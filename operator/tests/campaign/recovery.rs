@@ -1,4 +1,5 @@
-//! Scenarios in which all members stop: a suspension, a recovery from a lost quorum, and a restore from the backup.
+//! Scenarios in which all members stop: a suspension, a recovery from a lost quorum, and a restore
+//! from the backup.
 
 use serde_json::{Value, json};
 

@@ -55,7 +55,8 @@ fn a_loss_during_the_growth_from_one_voter_leaves_a_quorum() {
     });
 }
 
-/// One of the two others must restart to learn the new password, though their budget allows no eviction.
+/// One of the two others must restart to learn the new password, though their budget allows no
+/// eviction.
 #[test]
 fn the_third_voter_is_replaced_though_the_password_is_lost() {
     run(async {

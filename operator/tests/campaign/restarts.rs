@@ -10,8 +10,8 @@ use super::nodes::{find_nodes, lose_node};
 use super::scenarios::{delete_pod, kill, someone, spec, voters};
 use super::setup::{ensemble, fail, say_ready, step_unheard};
 
-/// Two of three voters are up. One has lost its data and gets its vote back within 40 s after its start, so they will
-/// elect a leader by themselves.
+/// Two of three voters are up. One has lost its data and gets its vote back within 40 s after its
+/// start, so they will elect a leader by themselves.
 fn wait_for_a_vote(ahead: SignedDuration) {
     run(async {
         let mut sim = ensemble(json!({"storage": {"storageClass": "local"}})).await;
@@ -86,8 +86,8 @@ fn an_image_that_has_just_failed_does_not_reach_the_last_voter() {
     });
 }
 
-/// The network to the nodes is back. For up to ten seconds the cluster still calls the pods not ready, because their
-/// kubelets have not reported them yet. Nor does the operator reach them.
+/// The network to the nodes is back. For up to ten seconds the cluster still calls the pods not
+/// ready, because their kubelets have not reported them yet. Nor does the operator reach them.
 #[test]
 fn voters_whose_nodes_have_just_come_back_are_left_alone() {
     run(async {
@@ -110,7 +110,8 @@ fn voters_whose_nodes_have_just_come_back_are_left_alone() {
     });
 }
 
-/// A probe of the user's own says of all members that they do not serve. A query that is lost does not prove it right.
+/// A probe of the user's own says of all members that they do not serve. A query that is lost does
+/// not prove it right.
 #[test]
 fn voters_that_fall_silent_for_a_moment_are_not_restarted_though_probes_fail() {
     run(async {

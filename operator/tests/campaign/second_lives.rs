@@ -25,8 +25,8 @@ pub fn all() -> Vec<Scenario> {
     .concat()
 }
 
-/// The model still counts the acknowledged writes, so it notices an ensemble that begins a new history or comes back
-/// with other voters.
+/// The model still counts the acknowledged writes, so it notices an ensemble that begins a new
+/// history or comes back with other voters.
 fn deleted() -> Vec<Scenario> {
     vec![
         scenario(
@@ -113,7 +113,8 @@ fn hasty() -> Vec<Scenario> {
     }]
 }
 
-/// The data would be deleted with the ensemble. Someone changes that first, and then deletes the ensemble.
+/// The data would be deleted with the ensemble. Someone changes that first, and then deletes the
+/// ensemble.
 fn kept() -> Vec<Scenario> {
     let goes = json!({"voters": {"replicas": 3}, "storage": {"whenDeleted": "Delete"}});
     let kept = |name, phase: &'static str, act, before: Then| {
@@ -355,7 +356,8 @@ fn restored() -> Vec<Scenario> {
     )]
 }
 
-/// Old copies replace the disks of an existing ensemble, while the only voter with all acknowledged writes is down.
+/// Old copies replace the disks of an existing ensemble, while the only voter with all acknowledged
+/// writes is down.
 fn copied_over() -> Vec<Scenario> {
     vec![scenario(
         "two of three disks restored from an old backup",

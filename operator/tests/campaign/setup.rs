@@ -22,7 +22,8 @@ pub fn fail(sim: &Sim, why: &str) -> ! {
     panic!("{}", sim.tell("story", why))
 }
 
-/// Lets a moment pass in which no member answers the operator, as behind a network policy. Clients are served.
+/// Lets a moment pass in which no member answers the operator, as behind a network policy. Clients
+/// are served.
 pub async fn step_unheard(sim: &mut Sim) {
     {
         let mut world = sim.world.lock();

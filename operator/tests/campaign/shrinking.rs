@@ -11,8 +11,8 @@ use super::scenarios::{delete_pod, observers, someone, spec, voters};
 use super::setup::{ensemble, lose_voter};
 use super::sim::Sim;
 
-/// The claim of one follower is deleted, and an answer of the other is lost. If that one left alone, the leader would need
-/// the first, which cannot come back once its pod has ended.
+/// The claim of one follower is deleted, and an answer of the other is lost. If that one left
+/// alone, the leader would need the first, which cannot come back once its pod has ended.
 #[test]
 fn the_last_voter_does_not_come_to_need_one_whose_claim_was_deleted() {
     run(async {
@@ -35,8 +35,9 @@ fn the_last_voter_does_not_come_to_need_one_whose_claim_was_deleted() {
     });
 }
 
-/// The claim of one follower is deleted, and the disk of the other fails just after the first has left. If that one had left
-/// alone, the leader would be one of two voters, and could never lead again.
+/// The claim of one follower is deleted, and the disk of the other fails just after the first has
+/// left. If that one had left alone, the leader would be one of two voters, and could never lead
+/// again.
 #[test]
 fn a_voter_that_was_given_up_does_not_leave_two_behind_where_one_is_wanted() {
     run(async {
@@ -55,8 +56,8 @@ fn a_voter_that_was_given_up_does_not_leave_two_behind_where_one_is_wanted() {
     });
 }
 
-/// The same while a wrong image has stopped the rollout at an observer. The other follower may not leave yet, so the first
-/// must stay, too, even if one of its answers is lost.
+/// The same while a wrong image has stopped the rollout at an observer. The other follower may not
+/// leave yet, so the first must stay, too, even if one of its answers is lost.
 #[test]
 fn a_voter_that_was_given_up_does_not_leave_alone_while_the_rollout_is_stopped() {
     run(async {
@@ -85,8 +86,8 @@ fn a_voter_that_was_given_up_does_not_leave_alone_while_the_rollout_is_stopped()
     });
 }
 
-/// The replacement of a damaged voter finds no room, so the manifest asks for one voter. A drain has been waiting for the
-/// follower. It must go on waiting as long as the leader needs that one.
+/// The replacement of a damaged voter finds no room, so the manifest asks for one voter. A drain
+/// has been waiting for the follower. It must go on waiting as long as the leader needs that one.
 #[test]
 fn a_drain_waits_until_the_second_of_two_voters_has_left() {
     run(async {
@@ -110,8 +111,8 @@ fn a_drain_waits_until_the_second_of_two_voters_has_left() {
     });
 }
 
-/// A wrong image has stopped the rollout, so the shrinking waits. Somebody deletes the pod that fails. If the others left
-/// while it ends, the last voter would get that image.
+/// A wrong image has stopped the rollout, so the shrinking waits. Somebody deletes the pod that
+/// fails. If the others left while it ends, the last voter would get that image.
 #[test]
 fn the_rollout_stays_stopped_while_the_pod_that_fails_is_deleted() {
     run(async {
@@ -128,7 +129,8 @@ fn the_rollout_stays_stopped_while_the_pod_that_fails_is_deleted() {
     });
 }
 
-/// A wrong image has stopped the rollout, and one voter is wanted. Then the only member that has the image goes away.
+/// A wrong image has stopped the rollout, and one voter is wanted. Then the only member that has
+/// the image goes away.
 fn lose_the_member_that_fails(observers: u32, lose: fn(&mut World)) {
     run(async {
         let mut sim = ensemble(spec(3, observers)).await;

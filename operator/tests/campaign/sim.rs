@@ -174,7 +174,8 @@ impl Sim {
         self.steps(RESTING_PASSES).await?;
         let world = self.world.lock();
         let changed = world.store.last_change(&ensemble_key());
-        // The time up to which a backup or a site is complete goes on, and is written every 30 seconds.
+        // The time up to which a backup or a site is complete goes on, and is written every 30
+        // seconds.
         let is_progress = changed.iter().any(|it| it.contains(".completeUntil"));
         if world.writes <= before + u64::from(is_progress) {
             return Ok(());

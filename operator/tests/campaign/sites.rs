@@ -1,4 +1,5 @@
-//! Scenarios of a home and of a site. All the time, the model checks that no change of the CA locks a site out.
+//! Scenarios of a home and of a site. All the time, the model checks that no change of the CA locks
+//! a site out.
 
 use serde_json::{Value, json};
 

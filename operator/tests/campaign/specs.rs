@@ -261,8 +261,8 @@ fn mistakes() -> Vec<Scenario> {
     ]
 }
 
-/// A spec that the API server accepts and the operator rejects. An operator that starts later has never seen a valid
-/// one.
+/// A spec that the API server accepts and the operator rejects. An operator that starts later has
+/// never seen a valid one.
 fn refused() -> Vec<Scenario> {
     vec![scenario(
         "a key mistyped, then members that die",

@@ -1,4 +1,5 @@
-//! Plays every scenario once without a crash, and once for every point at which an operator can die.
+//! Plays every scenario once without a crash, and once for every point at which an operator can
+//! die.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
@@ -95,8 +96,8 @@ async fn play(scenario: &Scenario, watch: Watch, crashes: bool) -> Tally {
     tally
 }
 
-/// How the next operator's caches behave after a crash. The campaign tries some crash points, each with one
-/// behaviour; `CAMPAIGN_CRASHES=all` tries each with all of them.
+/// How the next operator's caches behave after a crash. The campaign tries some crash points, each
+/// with one behaviour; `CAMPAIGN_CRASHES=all` tries each with all of them.
 fn watches(point: usize, before: u64) -> Vec<Watch> {
     let ways = [Watch::Fresh, Watch::Stale(before), Watch::Gappy];
     match std::env::var("CAMPAIGN_CRASHES").as_deref() {
@@ -107,7 +108,8 @@ fn watches(point: usize, before: u64) -> Vec<Watch> {
     }
 }
 
-/// Continues after a crash: the next operator finishes the phase, and then the remaining ones up to the next rest.
+/// Continues after a crash: the next operator finishes the phase, and then the remaining ones up to
+/// the next rest.
 async fn resume(scenario: &Scenario, at: usize, world: World, watch: Watch, name: &str) -> Tally {
     let requests = world.requests;
     let mut sim = Sim::new(world, watch);
@@ -190,7 +192,8 @@ fn voters_starts(sim: &Sim) -> BTreeMap<ServerId, u64> {
         .collect()
 }
 
-/// Plays a scenario once. With `crashes`, also plays it from its crash points, and with incomplete caches.
+/// Plays a scenario once. With `crashes`, also plays it from its crash points, and with incomplete
+/// caches.
 fn play_whole(scenario: &Scenario, crashes: bool) -> Tally {
     let begun = std::time::Instant::now();
     let tally = super::model::run(async {

@@ -1,4 +1,5 @@
-//! Scenarios of a take-over: in, back and in for good, and with a user who does what the guide forbids.
+//! Scenarios of a take-over: in, back and in for good, and with a user who does what the guide
+//! forbids.
 
 use operator::membership::ServerId;
 use serde_json::{Value, json};
@@ -170,7 +171,8 @@ fn deletion_waits() -> Scenario {
     )
 }
 
-/// Each obstacle is fixed in the moment in which the next one appears, so no seat may move before the last phase.
+/// Each obstacle is fixed in the moment in which the next one appears, so no seat may move before
+/// the last phase.
 fn checked_first() -> Scenario {
     fn put_users(world: &mut World, users: Value) {
         let key = Key::new("secrets", "ns", "users");

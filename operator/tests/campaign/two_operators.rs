@@ -1,4 +1,5 @@
-//! Two operators that do not know of each other work at the same time. Their requests are interleaved in random order.
+//! Two operators that do not know of each other work at the same time. Their requests are
+//! interleaved in random order.
 
 use std::sync::Arc;
 
@@ -87,7 +88,8 @@ impl Rival {
     }
 }
 
-/// Runs one pass of each. Between two requests of one operator, the other may make any number of its own.
+/// Runs one pass of each. Between two requests of one operator, the other may make any number of
+/// its own.
 async fn both(rivals: &mut [Rival; 2], random: &mut Random) {
     let gates = [rivals[0].gate.clone(), rivals[1].gate.clone()];
     let [first, second] = rivals;
@@ -96,7 +98,8 @@ async fn both(rivals: &mut [Rival; 2], random: &mut Random) {
     };
     let turns = async {
         loop {
-            // Sometimes they alternate, and sometimes one finishes a whole pass between two requests of the other.
+            // Sometimes they alternate, and sometimes one finishes a whole pass between two
+            // requests of the other.
             let (turn, burst) = (random.below(2), 1 + random.below(BURST_MAX));
             for _ in 0..burst {
                 gates[turn].add_permits(1);

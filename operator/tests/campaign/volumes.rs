@@ -59,8 +59,8 @@ pub fn unusable() -> Vec<Scenario> {
     ]
 }
 
-/// So many disks are emptied that no majority has the data. Starting over would hide the loss, or destroy the data that
-/// one member still has.
+/// So many disks are emptied that no majority has the data. Starting over would hide the loss, or
+/// destroy the data that one member still has.
 pub fn emptied() -> Vec<Scenario> {
     vec![
         scenario(
@@ -154,7 +154,8 @@ fn a_new_ensemble_starts_though_a_first_member_has_lost_its_volume() {
     });
 }
 
-/// One of the first volumes is lost, and its successor has never been used. That is no proof that there is no history.
+/// One of the first volumes is lost, and its successor has never been used. That is no proof that
+/// there is no history.
 #[test]
 fn an_ensemble_that_the_operator_never_reached_is_not_begun_anew() {
     run(async {
@@ -183,8 +184,8 @@ fn an_ensemble_that_the_operator_never_reached_is_not_begun_anew() {
     });
 }
 
-/// A quota of volume claims with room for the ensemble and nothing else. The claim of the lost member takes up the room of
-/// its successor.
+/// A quota of volume claims with room for the ensemble and nothing else. The claim of the lost
+/// member takes up the room of its successor.
 #[test]
 fn a_damaged_voter_is_replaced_though_the_quota_has_no_room_for_another_claim() {
     run(async {

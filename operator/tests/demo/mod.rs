@@ -1,4 +1,5 @@
-//! The ensemble `demo` that the planner's tests begin with: described by a few fields of a manifest, and at rest.
+//! The ensemble `demo` that the planner's tests begin with: described by a few fields of a
+//! manifest, and at rest.
 
 use operator::observed::Observed;
 use operator::plan::carry_out;

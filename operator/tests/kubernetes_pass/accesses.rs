@@ -1,4 +1,5 @@
-//! Passes over accesses, with a real server for the nodes. That servers obey the grants is tested elsewhere.
+//! Passes over accesses, with a real server for the nodes. That servers obey the grants is tested
+//! elsewhere.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Passes over ensembles with TLS: a cluster without cert-manager, and the secrets that members read from files.
+//! Passes over ensembles with TLS: a cluster without cert-manager, and the secrets that members
+//! read from files.
 
 use operator::backend::Class;
 use operator::kubernetes::context::Memory;

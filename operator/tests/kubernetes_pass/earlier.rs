@@ -1,4 +1,5 @@
-//! Ensembles that the first release has accepted, and whose manifests mean something else or are refused for new ones.
+//! Ensembles that the first release has accepted, and whose manifests mean something else or are
+//! refused for new ones.
 
 use operator::kubernetes::context::{Context, Memory};
 use operator::wanted::cluster::Cluster;
@@ -33,7 +34,8 @@ async fn of_first_release(mut spec: Value) -> (Api, Context<Silent>) {
     (api, ctx)
 }
 
-/// Runs some passes, each in a new process. Returns the manifest unless the status calls it invalid.
+/// Runs some passes, each in a new process. Returns the manifest unless the status calls it
+/// invalid.
 async fn in_force(api: &Api, ctx: &Context<Silent>) -> Option<Cluster> {
     let mut cluster = None;
     for _ in 0..3 {

@@ -21,7 +21,8 @@ async fn a_restart_that_fails_is_tried_again() {
     for _ in 0..3 {
         one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
     }
-    // The member looks for itself under a name that does not resolve. This API server deletes nothing.
+    // The member looks for itself under a name that does not resolve. This API server deletes
+    // nothing.
     ctx.settings.cluster_domain = "cluster.local".into();
     for _ in 0..2 {
         let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
@@ -30,7 +31,8 @@ async fn a_restart_that_fails_is_tried_again() {
     }
 }
 
-/// A member that leads alone under a name that does not resolve, and records the requested change of the membership.
+/// A member that leads alone under a name that does not resolve, and records the requested change
+/// of the membership.
 #[derive(Default)]
 pub(super) struct Alone(Mutex<Vec<Change>>);
 

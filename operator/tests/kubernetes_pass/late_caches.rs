@@ -74,7 +74,8 @@ async fn a_new_ensemble_does_not_take_over_data_that_was_deleted_before_it() {
     let pod = "pods/demo-1";
     api.edit(pod, |it| it["status"] = json!({"podIP": "10.0.0.1"}));
     let cached = api.view().seen.claims;
-    // Somebody deletes the ensemble and its claim, and creates it again. The old server has not ended yet.
+    // Somebody deletes the ensemble and its claim, and creates it again. The old server has not
+    // ended yet.
     for key in [pod, CLAIM] {
         api.edit(key, |it| {
             it["metadata"]["deletionTimestamp"] = json!("1970-01-12T00:00:00Z");

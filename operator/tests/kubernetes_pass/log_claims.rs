@@ -26,7 +26,8 @@ async fn half_a_home_of_a_voter_does_not_keep_observers_from_joining() {
         let outcome = one_pass(&api, &ctx, &mut memory).await.unwrap();
         outcome.done.unwrap().unwrap();
     }
-    // A quota has refused the second claim. So the manifest asks for an observer instead, which needs only one.
+    // A quota has refused the second claim. So the manifest asks for an observer instead, which
+    // needs only one.
     api.lose("persistentvolumeclaims/log-demo-2");
     api.edit(ENSEMBLE, |it| {
         it["spec"]["voters"]["replicas"] = json!(1);
@@ -44,8 +45,8 @@ async fn half_a_home_of_a_voter_does_not_keep_observers_from_joining() {
     assert_eq!(status.members.len(), 2, "{}", status.plan.summary);
 }
 
-/// Observer 2 has just left, and somebody has changed a label to set its data aside. The claim is still read by its name,
-/// because the status lists the member.
+/// Observer 2 has just left, and somebody has changed a label to set its data aside. The claim is
+/// still read by its name, because the status lists the member.
 #[tokio::test]
 async fn a_claim_with_data_is_not_taken_for_half_a_home() {
     let (api, ctx) = begin();

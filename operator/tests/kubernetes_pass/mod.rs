@@ -1,5 +1,5 @@
-//! Single passes against a small API server: which requests are sent, in which order, and what happens when one is
-//! rejected.
+//! Single passes against a small API server: which requests are sent, in which order, and what
+//! happens when one is rejected.
 
 mod accesses;
 mod api;

@@ -86,7 +86,8 @@ async fn rejected() -> (Api, Context<Denying>, Memory, Option<Step>) {
 #[tokio::test]
 async fn a_new_pod_that_never_serves_does_not_keep_the_password_from_the_others() {
     let (api, ctx, mut memory, next) = rejected().await;
-    // The pod of observer 4 is created again, with the new password. For a while it may still come up.
+    // The pod of observer 4 is created again, with the new password. For a while it may still come
+    // up.
     api.edit("pods/demo-4", |it| it["metadata"]["uid"] = json!("second"));
     assert_eq!(
         one_pass(&api, &ctx, &mut memory).await.unwrap().plan.next,
@@ -115,7 +116,8 @@ async fn a_new_pod_that_got_the_old_password_is_restarted_again() {
     assert_eq!(next, Some(Step::Restart { id: ServerId(1) }));
 }
 
-/// With another `sessionSecret`, the member would tell all clients that their sessions have expired.
+/// With another `sessionSecret`, the member would tell all clients that their sessions have
+/// expired.
 #[tokio::test]
 async fn the_passwords_of_sessions_outlast_that_of_the_superuser() {
     const DIGEST: &str = "DigestAuthenticationProvider.superDigest";
@@ -137,8 +139,8 @@ async fn the_passwords_of_sessions_outlast_that_of_the_superuser() {
     assert_eq!(setting("sessionSecret"), secret);
 }
 
-/// Member 2 was written off with its node, and its pod was evicted. Now the node is back. Neither other voter can be spared
-/// to learn the password, so member 2 can never be removed.
+/// Member 2 was written off with its node, and its pod was evicted. Now the node is back. Neither
+/// other voter can be spared to learn the password, so member 2 can never be removed.
 #[tokio::test]
 async fn a_voter_that_was_written_off_is_started_if_the_password_keeps_it_from_leaving() {
     let (api, ctx, mut memory, mut next) = rejected().await;

@@ -1,4 +1,5 @@
-//! Passes over ensembles with fields that change what members get: SASL, observers behind followers, names outside.
+//! Passes over ensembles with fields that change what members get: SASL, observers behind
+//! followers, names outside.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use k8s_openapi::jiff::Timestamp;

@@ -161,7 +161,8 @@ async fn voters_that_keep_crashing_get_their_template_though_an_observer_is_down
     assert_eq!(next.await, Some(Step::Start { ids }));
 }
 
-/// The template has never changed. After a power failure the pods wait for ConfigMaps that were deleted.
+/// The template has never changed. After a power failure the pods wait for ConfigMaps that were
+/// deleted.
 #[tokio::test]
 async fn pods_that_wait_for_their_files_are_no_stopped_rollout() {
     let spec = json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}});
@@ -185,7 +186,8 @@ async fn a_template_that_is_written_during_the_outage_reaches_the_voters() {
     assert_eq!(next.await, Some(Step::Restart { id: ServerId(1) }));
 }
 
-/// The manifest is right, and the image or Secret of the old pods is gone. The power fails during the rollout.
+/// The manifest is right, and the image or Secret of the old pods is gone. The power fails during
+/// the rollout.
 #[tokio::test]
 async fn pods_that_cannot_start_any_more_get_the_template() {
     let ids = vec![ServerId(2), ServerId(3)];

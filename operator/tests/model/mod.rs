@@ -1,5 +1,6 @@
-//! A model of an ensemble without processes. Members take time to start, to elect a leader and to catch up; they die,
-//! stop answering and lose their data. The model knows the truth; the planner only sees what members report.
+//! A model of an ensemble without processes. Members take time to start, to elect a leader and to
+//! catch up; they die, stop answering and lose their data. The model knows the truth; the planner
+//! only sees what members report.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,8 @@ pub(crate) struct World {
     pub members: BTreeMap<ServerId, Node>,
     pub leader: Option<ServerId>,
     pub zxid: u64,
-    /// Number of changes of the membership that were refused because they were based on an outdated version.
+    /// Number of changes of the membership that were refused because they were based on an outdated
+    /// version.
     pub refused: usize,
 }
 
@@ -299,7 +301,8 @@ impl World {
         let mut next = self.committed.clone();
         change(&mut next.servers);
         let follows = |id: &ServerId| {
-            // Only followers are asked to ack a proposal, so an observer cannot support its own promotion.
+            // Only followers are asked to ack a proposal, so an observer cannot support its own
+            // promotion.
             self.serves(*id) && self.committed.role(*id) != Some(Role::Observer)
         };
         if next.voters().filter(follows).count() < next.quorum() {

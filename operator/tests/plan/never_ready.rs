@@ -1,5 +1,5 @@
-//! A template with a wrong startup probe. Its members say that they serve, but they are never ready, and the kubelet kills
-//! them again and again. No quorum may come to rely on them.
+//! A template with a wrong startup probe. Its members say that they serve, but they are never
+//! ready, and the kubelet kills them again and again. No quorum may come to rely on them.
 
 use operator::observed::{Instance, Observed, State};
 
@@ -8,7 +8,8 @@ use crate::plan::unheard::{
     CHANGED, NO_STEP, answer, at_rest, before_promotion, seems_failed, step,
 };
 
-/// Gives these members the wrong template. The others have been seen serving since it was asked for.
+/// Gives these members the wrong template. The others have been seen serving since it was asked
+/// for.
 fn updated(mut world: Observed, ids: &[u32]) -> Observed {
     for (id, it) in &mut world.members {
         if ids.contains(&id.0) {
@@ -28,7 +29,8 @@ fn a_voter_that_is_sick_for_a_moment_does_not_get_the_template() {
     answer(stalls, 2).disk_blocked = true;
     answer(lags, 1).zxid += 20_000;
     answer(lags, 3).zxid += 20_000;
-    // Its container was restarted. It looks for the leader, and then follows before the kubelet says so.
+    // Its container was restarted. It looks for the leader, and then follows before the kubelet
+    // says so.
     answer(rejoins, 2).state = State::NotServing;
     for world in [rejoins, is_back] {
         let pod = &mut member(world, 2).pod;

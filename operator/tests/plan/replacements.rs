@@ -183,7 +183,8 @@ fn two_damaged_members_of_five_are_replaced_one_after_the_other() {
     );
 }
 
-/// Member 1 is written off but still serves, so it cannot be spared while member 2 is down. Member 2 must go first.
+/// Member 1 is written off but still serves, so it cannot be spared while member 2 is down. Member
+/// 2 must go first.
 #[test]
 fn a_voter_that_is_lost_during_a_replacement_is_replaced_too() {
     for voters in [3, 5] {
@@ -198,7 +199,8 @@ fn a_voter_that_is_lost_during_a_replacement_is_replaced_too() {
     }
 }
 
-/// Member 2 was damaged during a rollout and has left. A quota refuses the claim of its replacement.
+/// Member 2 was damaged during a rollout and has left. A quota refuses the claim of its
+/// replacement.
 #[test]
 fn the_two_voters_that_wait_for_a_replacement_are_not_restarted() {
     let to = cluster("config: {tickTime: 3000}");
@@ -215,7 +217,8 @@ fn the_two_voters_that_wait_for_a_replacement_are_not_restarted() {
     assert_eq!(said(&world), "create member 2 as a future voter");
 }
 
-/// All claims were deleted by force. The pods still serve, and each takes its copy of the data with it when it ends.
+/// All claims were deleted by force. The pods still serve, and each takes its copy of the data with
+/// it when it ends.
 #[test]
 fn voters_without_claims_hand_their_data_to_new_ones() {
     let to = cluster("");
@@ -230,7 +233,8 @@ fn voters_without_claims_hand_their_data_to_new_ones() {
     }
 }
 
-/// Members 1 and 2 have just left, and the claim of member 3 is deleted. Its data ends with its pod.
+/// Members 1 and 2 have just left, and the claim of member 3 is deleted. Its data ends with its
+/// pod.
 #[test]
 fn the_last_copies_on_lasting_volumes_are_not_deleted() {
     let to = cluster("voters: {replicas: 1}");
@@ -256,8 +260,9 @@ fn the_last_copies_on_lasting_volumes_are_not_deleted() {
     assert_eq!(kept, [3, 3]);
 }
 
-/// Leader 5 proposes to remove member 4 just as the node of member 1 fails and the disk of member 2 hangs. It goes on leading,
-/// but writes wait for one of the two. If member 1 were written off, it could neither be removed nor be started again.
+/// Leader 5 proposes to remove member 4 just as the node of member 1 fails and the disk of member 2
+/// hangs. It goes on leading, but writes wait for one of the two. If member 1 were written off, it
+/// could neither be removed nor be started again.
 #[test]
 fn a_voter_that_a_removal_in_flight_needs_is_not_written_off() {
     let to = cluster("repair: {afterNodeLost: 10m}");

@@ -164,7 +164,8 @@ fn the_first_voters_that_join_another_get_a_new_template_too() {
 
 #[test]
 fn a_new_password_goes_to_a_member_through_which_the_membership_can_change() {
-    // The Secret was lost. Observer 4 never starts because its volume cannot be attached, so it is scaled away.
+    // The Secret was lost. Observer 4 never starts because its volume cannot be attached, so it is
+    // scaled away.
     let (mut world, to) = (at_rest(&cluster("observers: {replicas: 1}")), cluster(""));
     for member in world.members.values_mut() {
         member.old_password = true;
@@ -193,7 +194,8 @@ fn a_new_password_restarts_nobody_else_while_the_first_member_ends() {
     }
 }
 
-/// Member 2 was lost, and its removal was rejected until somebody restored the Secret. Now it has left.
+/// Member 2 was lost, and its removal was rejected until somebody restored the Secret. Now it has
+/// left.
 #[test]
 fn a_password_that_was_rejected_earlier_restarts_neither_of_two_voters() {
     let to = cluster("");
@@ -211,7 +213,8 @@ fn a_password_that_was_rejected_earlier_restarts_neither_of_two_voters() {
     assert_eq!(said(&world), "restart member 1");
 }
 
-/// Member 1 learns the new password, and leaves with member 2. The rejection by member 3 no longer matters.
+/// Member 1 learns the new password, and leaves with member 2. The rejection by member 3 no longer
+/// matters.
 #[test]
 fn the_only_voter_is_not_restarted_for_a_rejected_change_that_is_done() {
     let (mut world, to) = (at_rest(&cluster("")), cluster("voters: {replicas: 1}"));
@@ -225,7 +228,8 @@ fn the_only_voter_is_not_restarted_for_a_rejected_change_that_is_done() {
     assert!(carry_out(&to, &desired(&to), &mut world).contains(&restart));
 }
 
-/// The promotion of members 1 and 2 was rejected. Either can learn the password while member 3 serves.
+/// The promotion of members 1 and 2 was rejected. Either can learn the password while member 3
+/// serves.
 #[test]
 fn the_only_voter_is_not_restarted_for_a_password_because_future_voters_are_silent() {
     let to = cluster("");
@@ -239,7 +243,8 @@ fn the_only_voter_is_not_restarted_for_a_password_because_future_voters_are_sile
     assert_eq!(said(&world), "restart member 1");
 }
 
-/// A kubelet that evicts a pod, or shuts its node down, deletes nothing. The server serves on for some seconds.
+/// A kubelet that evicts a pod, or shuts its node down, deletes nothing. The server serves on for
+/// some seconds.
 #[test]
 fn no_member_restarts_beside_one_that_says_it_is_shutting_down() {
     let (mut world, after) = (at_rest(&cluster("")), cluster("restartedAt: now"));

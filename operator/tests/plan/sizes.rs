@@ -164,8 +164,8 @@ fn nobody_leaves_when_the_rest_is_no_quorum() {
     );
 }
 
-/// If all three restart just when a single voter has proposed to promote two others, it needs the promise of one of them.
-/// The promise of a server without a disk never counts.
+/// If all three restart just when a single voter has proposed to promote two others, it needs the
+/// promise of one of them. The promise of a server without a disk never counts.
 #[test]
 fn future_voters_keep_their_data_though_observers_do_not() {
     for key in ["syncEnabled", "observer.syncEnabled"] {
@@ -175,7 +175,8 @@ fn future_voters_keep_their_data_though_observers_do_not() {
     }
 }
 
-/// The leader's kubelet has died. Its server still answers, but Services send it no clients, and its pod will be evicted.
+/// The leader's kubelet has died. Its server still answers, but Services send it no clients, and
+/// its pod will be evicted.
 #[test]
 fn the_only_copy_is_not_left_on_a_node_that_is_not_ready() {
     let mut world = at_rest(&cluster(""));
@@ -190,8 +191,9 @@ fn the_only_copy_is_not_left_on_a_node_that_is_not_ready() {
     assert_eq!(plan, "remove members 3 and 2 from the ensemble");
 }
 
-/// The claims of members 1 and 2 come back from a backup of the time when there were three voters. In the membership on
-/// their disks they are a quorum. If member 3 died as they start, they would go on without all writes since the backup.
+/// The claims of members 1 and 2 come back from a backup of the time when there were three voters.
+/// In the membership on their disks they are a quorum. If member 3 died as they start, they would
+/// go on without all writes since the backup.
 #[test]
 fn copies_of_former_voters_do_not_join_a_single_voter() {
     let (three, one) = (cluster(""), cluster("voters: {replicas: 1}"));
@@ -209,7 +211,8 @@ fn copies_of_former_voters_do_not_join_a_single_voter() {
     assert!(next(&three, &desired(&three), &world).at_rest());
 }
 
-/// A member has too little CPU to keep up, and the manifest now gives it more. Member 4 is a future voter.
+/// A member has too little CPU to keep up, and the manifest now gives it more. Member 4 is a future
+/// voter.
 #[test]
 fn a_new_template_reaches_the_lagging_member_that_growth_waits_for() {
     let to = cluster("voters: {replicas: 5}, config: {tickTime: 3000}");
@@ -228,8 +231,9 @@ fn a_new_template_reaches_the_lagging_member_that_growth_waits_for() {
     }
 }
 
-/// The ensemble has grown since the backup, and a minority of its voters get their old disks back. In the membership on
-/// those disks they are a quorum. They would elect a second leader, without all writes since the backup.
+/// The ensemble has grown since the backup, and a minority of its voters get their old disks back.
+/// In the membership on those disks they are a quorum. They would elect a second leader, without
+/// all writes since the backup.
 #[test]
 fn copies_from_before_the_ensemble_grew_are_not_started() {
     for (from, to, copies) in [(1, 3, 1), (3, 5, 2)] {
@@ -269,8 +273,9 @@ fn the_voters_that_stay_do_not_share_a_node_or_a_zone() {
     }
 }
 
-/// A single voter grows to three again, and the cluster refuses the new pods. Their claims are replaced by copies from the
-/// time of three voters, and the template is corrected. In the membership on their disks the copies are a quorum.
+/// A single voter grows to three again, and the cluster refuses the new pods. Their claims are
+/// replaced by copies from the time of three voters, and the template is corrected. In the
+/// membership on their disks the copies are a quorum.
 #[test]
 fn copies_whose_pods_were_refused_do_not_join_a_single_voter() {
     let one = cluster("voters: {replicas: 1}");
@@ -286,8 +291,8 @@ fn copies_whose_pods_were_refused_do_not_join_a_single_voter() {
     assert!(matches!(step, Some(Step::Retire { .. })), "{step:?}");
 }
 
-/// Member 4 was an observer at the time of the backup, and the restored claim says so. By now its id is a voter's. The copy
-/// would vote, without the writes that this voter has acknowledged.
+/// Member 4 was an observer at the time of the backup, and the restored claim says so. By now its
+/// id is a voter's. The copy would vote, without the writes that this voter has acknowledged.
 #[test]
 fn the_copy_of_an_observer_does_not_take_the_place_of_a_voter() {
     let (three, five) = (cluster(""), cluster("voters: {replicas: 5}"));
@@ -302,7 +307,8 @@ fn the_copy_of_an_observer_does_not_take_the_place_of_a_voter() {
     assert!(next(&five, &desired(&five), &world).at_rest());
 }
 
-/// Member 2 was lost with its node and its claim. The new member 2 finds no room, so the manifest gives up the observers.
+/// Member 2 was lost with its node and its claim. The new member 2 finds no room, so the manifest
+/// gives up the observers.
 #[test]
 fn observers_leave_while_a_future_voter_waits_for_their_room() {
     let (from, to) = (cluster("observers: {replicas: 2}"), cluster(""));
@@ -326,8 +332,9 @@ fn observers_leave_while_a_future_voter_waits_for_their_room() {
     assert_eq!(said(&to, &world), "stop members 5 and 4");
 }
 
-/// The node of member 2 is lost for good, and the claim of member 1 is deleted, by force or not. Member 1 still serves, and
-/// cannot be spared until member 2 has left. The manifest asks for two voters less.
+/// The node of member 2 is lost for good, and the claim of member 1 is deleted, by force or not.
+/// Member 1 still serves, and cannot be spared until member 2 has left. The manifest asks for two
+/// voters less.
 #[test]
 fn a_dead_voter_leaves_before_one_that_serves_without_a_claim() {
     let to = cluster("");

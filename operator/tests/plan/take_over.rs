@@ -1,4 +1,5 @@
-//! Take-overs: the steps in and back, what holds them up, and the members behind the old host names.
+//! Take-overs: the steps in and back, what holds them up, and the members behind the old host
+//! names.
 
 use expect_test::expect;
 use operator::crd::take_over::{Phase, Record};
@@ -73,7 +74,8 @@ fn steps(cluster: &Cluster, world: &mut Observed) -> String {
     steps.iter().map(|step| format!("{step}\n")).collect()
 }
 
-/// The plan when members have `taken` seats, the manifest asks for `wanted`, and something has happened.
+/// The plan when members have `taken` seats, the manifest asks for `wanted`, and something has
+/// happened.
 fn plan(taken: u32, wanted: u32, change: impl FnOnce(&mut Observed)) -> String {
     let (mut world, cluster) = (with_seats(taken), moving(wanted));
     change(&mut world);

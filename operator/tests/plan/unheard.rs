@@ -1,4 +1,5 @@
-//! Voters that the quorum needs, though the answers that would say so are lost or older than the others.
+//! Voters that the quorum needs, though the answers that would say so are lost or older than the
+//! others.
 
 use operator::membership::{Role, ServerId};
 use operator::observed::{Answer, Canary, Instance, Member, Observed, State, UpdateSlot};
@@ -41,7 +42,8 @@ pub(crate) fn answer(world: &mut Observed, id: u32) -> &mut Answer {
     member(world, id).answer.as_mut().unwrap()
 }
 
-/// A member has crashed. It may serve again, if its kubelet is late and its answer is lost. A start deletes its pod.
+/// A member has crashed. It may serve again, if its kubelet is late and its answer is lost. A start
+/// deletes its pod.
 pub(crate) fn seems_failed(world: &mut Observed, id: u32) {
     let it = member(world, id);
     (it.instance, it.answer, it.pod.ready) = (Instance::Failed, None, Some(false));
@@ -49,7 +51,8 @@ pub(crate) fn seems_failed(world: &mut Observed, id: u32) {
 
 #[test]
 fn a_blocked_follower_of_a_deposed_leader_stands_in_for_no_voter() {
-    // Members 3 and 4 are cut off, and member 4 still leads in epoch 1. Member 5 leads members 1 and 2.
+    // Members 3 and 4 are cut off, and member 4 still leads in epoch 1. Member 5 leads members 1
+    // and 2.
     let mut world = at_rest("voters: {replicas: 5}");
     answer(&mut world, 4).state = State::Leader;
     answer(&mut world, 3).disk_blocked = true;
@@ -76,7 +79,8 @@ fn blocked_followers_do_not_stand_in_for_their_silent_leader() {
 
 #[test]
 fn a_leader_that_does_not_tell_the_membership_may_no_longer_be_the_only_voter() {
-    // The promotion is committed but not recorded. Member 3 needs one of the others, and its answer to `conf` is lost.
+    // The promotion is committed but not recorded. Member 3 needs one of the others, and its answer
+    // to `conf` is lost.
     let mut world = before_promotion();
     (1..=2).for_each(|id| seems_failed(&mut world, id));
     assert_eq!(step(&world, CHANGED), "start members 1 and 2");
@@ -111,8 +115,9 @@ fn followers_with_a_newer_membership_are_not_stopped_on_the_earlier_word_of_thei
     assert_eq!(step(&world, to), NO_STEP);
 }
 
-/// Members 1 and 2 crashed and are back, which their kubelets report late. Member 3 has proposed to promote them, and needs
-/// one of them from now on. While they flush the proposal the manifest changes, and their answers are lost.
+/// Members 1 and 2 crashed and are back, which their kubelets report late. Member 3 has proposed to
+/// promote them, and needs one of them from now on. While they flush the proposal the manifest
+/// changes, and their answers are lost.
 fn promotion_in_flight() -> Observed {
     let mut world = before_promotion();
     let leader = answer(&mut world, 3);
@@ -136,8 +141,9 @@ fn a_failed_member_gets_the_template_if_its_promotion_waits_for_a_blocked_disk()
 
 #[test]
 fn a_voter_whose_answer_is_lost_is_not_restarted_while_a_removal_is_in_flight() {
-    // The node of member 3 was not ready for a moment, so member 1 was chosen as the only voter. While it flushes that
-    // proposal, the manifest asks for three voters again, with another setting.
+    // The node of member 3 was not ready for a moment, so member 1 was chosen as the only voter.
+    // While it flushes that proposal, the manifest asks for three voters again, with another
+    // setting.
     let mut world = at_rest("");
     answer(&mut world, 3).proposes = true;
     let mut silent = world.clone();
@@ -153,8 +159,9 @@ fn a_voter_whose_answer_is_lost_is_not_restarted_while_a_removal_is_in_flight() 
 
 #[test]
 fn a_voter_that_is_leaving_is_no_spare_for_a_restart_with_the_password() {
-    // The claim of member 1 was deleted, and the request to remove it timed out. The Secret was lost, so a retry was
-    // rejected. Now the first request has arrived, and both members 2 and 3 are needed.
+    // The claim of member 1 was deleted, and the request to remove it timed out. The Secret was
+    // lost, so a retry was rejected. Now the first request has arrived, and both members 2 and 3
+    // are needed.
     let mut world = at_rest("");
     let leaving = member(&mut world, 1);
     (leaving.retired, leaving.replaced) = (true, true);
@@ -194,8 +201,8 @@ fn steps_without_answer(world: &Observed, id: u32, to: &str) -> [String; 2] {
 
 #[test]
 fn a_lost_answer_does_not_spread_a_template_that_has_stopped_the_rollout() {
-    // The new template has a wrong startup probe. Member 1 serves with it, but is never ready, and the kubelet kills it
-    // again and again. Two such voters would cost the quorum.
+    // The new template has a wrong startup probe. Member 1 serves with it, but is never ready, and
+    // the kubelet kills it again and again. Two such voters would cost the quorum.
     let mut world = at_rest("");
     *member(&mut world, 1) = member(&mut at_rest(CHANGED), 1).clone();
     member(&mut world, 1).pod.ready = Some(false);
@@ -207,7 +214,8 @@ fn a_lost_answer_does_not_spread_a_template_that_has_stopped_the_rollout() {
 
 #[test]
 fn a_lost_answer_does_not_bring_a_release_without_a_slot() {
-    // The new release does not start, so the ensemble that got it first keeps the slot. Here both voters are needed.
+    // The new release does not start, so the ensemble that got it first keeps the slot. Here both
+    // voters are needed.
     let to = "voters: {replicas: 2}, allowEvenVoters: true";
     let mut world = at_rest(to);
     (1..=2).for_each(|id| member(&mut world, id).template_hash = Some("old release".into()));
@@ -222,7 +230,8 @@ fn a_lost_answer_does_not_bring_a_release_without_a_slot() {
 
 #[test]
 fn voters_that_elect_are_left_alone_though_a_sidecar_keeps_their_pods_from_being_ready() {
-    // The manifest corrects the sidecar just as the leader's pod is deleted. The others answer during their election.
+    // The manifest corrects the sidecar just as the leader's pod is deleted. The others answer
+    // during their election.
     let mut world = at_rest("");
     seems_failed(&mut world, 3);
     member(&mut world, 3).instance = Instance::Stopping;
@@ -240,7 +249,8 @@ fn voters_that_elect_are_left_alone_though_a_sidecar_keeps_their_pods_from_being
 
 #[test]
 fn a_disk_that_stalls_does_not_bring_a_release_without_a_slot() {
-    // The new release does not start, so the ensemble that got it first keeps the slot. Here one flush takes 4 s.
+    // The new release does not start, so the ensemble that got it first keeps the slot. Here one
+    // flush takes 4 s.
     let to = "voters: {replicas: 1}";
     let mut world = at_rest(to);
     member(&mut world, 1).template_hash = Some("old release".into());

@@ -1,4 +1,5 @@
-//! A pod that seems to have failed, though its server follows again. A start would delete it for its old template.
+//! A pod that seems to have failed, though its server follows again. A start would delete it for
+//! its old template.
 
 use operator::membership::ServerId;
 use operator::observed::State;
@@ -39,7 +40,8 @@ fn it_stays_while_the_other_follower_is_about_to_end() {
     assert_eq!(step(&scene), None);
 }
 
-/// Member 1 is really down. Nothing is committed, so the leader keeps member 2, and these answers never change.
+/// Member 1 is really down. Nothing is committed, so the leader keeps member 2, and these answers
+/// never change.
 #[test]
 fn it_is_started_if_a_follower_that_cannot_write_is_not_dropped() {
     let mut scene = recovered();
@@ -52,7 +54,8 @@ fn it_is_started_if_a_follower_that_cannot_write_is_not_dropped() {
 #[test]
 fn it_stays_if_the_third_voter_is_a_deposed_leader() {
     let mut scene = recovered();
-    // Member 3 is cut off from the others and has not noticed. Member 2 was elected with the vote of member 1.
+    // Member 3 is cut off from the others and has not noticed. Member 2 was elected with the vote
+    // of member 1.
     scene.tell(2, State::Leader);
     scene.reports.get_mut(&ServerId(2)).unwrap().answer.zxid = 2 << 32;
     assert_eq!(step(&scene), None);
@@ -67,7 +70,8 @@ fn it_is_started_if_a_leader_that_cannot_write_does_not_hand_over() {
     assert_eq!(step(&scene), Some(Step::Start { ids }));
 }
 
-/// The kubelet of member 2 is dead, but its server follows. Somebody has deleted its pod and claim to have it replaced.
+/// The kubelet of member 2 is dead, but its server follows. Somebody has deleted its pod and claim
+/// to have it replaced.
 #[test]
 fn it_does_not_wait_for_a_unrecoverable_voter_that_cannot_end() {
     let mut scene = recovered();
@@ -81,7 +85,8 @@ fn it_does_not_wait_for_a_unrecoverable_voter_that_cannot_end() {
     assert_eq!(step(&scene), Some(Step::Start { ids }));
 }
 
-/// Member 2 is dead. Member 3 leads with the vote of member 1, but it is not heard and its pod is not called ready.
+/// Member 2 is dead. Member 3 leads with the vote of member 1, but it is not heard and its pod is
+/// not called ready.
 fn unheard() -> Scene {
     let mut scene = recovered();
     scene.seen.pods.drain(..2);
@@ -111,8 +116,8 @@ fn it_stays_if_one_answer_is_lost_before_its_new_leader_is_ready() {
     assert_eq!(next(&cluster, &desired(&cluster), &observed).next, None);
 }
 
-/// The old template names a Secret that does not exist, which the kubelet does not call a failure. Nothing is committed
-/// without member 1, so these answers never change.
+/// The old template names a Secret that does not exist, which the kubelet does not call a failure.
+/// Nothing is committed without member 1, so these answers never change.
 #[test]
 fn a_pod_that_never_starts_gets_the_template_though_another_voter_cannot_write() {
     for blocked in [2, 3] {
@@ -125,8 +130,8 @@ fn a_pod_that_never_starts_gets_the_template_though_another_voter_cannot_write()
     }
 }
 
-/// A wrong image has stopped the rollout at member 1. Now member 2 is away for a while, so there is no leader. With their
-/// old pods members 2 and 3 will elect one.
+/// A wrong image has stopped the rollout at member 1. Now member 2 is away for a while, so there is
+/// no leader. With their old pods members 2 and 3 will elect one.
 #[test]
 fn voters_without_a_leader_do_not_get_a_template_that_is_known_to_fail() {
     let unready = json!({"status": {"conditions": []}});
@@ -147,8 +152,8 @@ fn voters_without_a_leader_do_not_get_a_template_that_is_known_to_fail() {
     }
 }
 
-/// Member 1 rejected a setting, which has been taken back. The node of member 2 cannot start containers. Member 3 shows
-/// that the template works, and needs member 1 for a quorum.
+/// Member 1 rejected a setting, which has been taken back. The node of member 2 cannot start
+/// containers. Member 3 shows that the template works, and needs member 1 for a quorum.
 #[test]
 fn a_template_that_one_voter_runs_with_is_not_withheld_because_another_fails() {
     let mut scene = three();

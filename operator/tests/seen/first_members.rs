@@ -31,8 +31,8 @@ fn the_first_members_are_made_until_each_has_a_home() {
     scene.check_plan(expect![[r#"
         set up a new ensemble: members 1, 2 and 3 as voters
     "#]]);
-    // The operator died after creating the first claim, and then the manifest was edited. The recorded membership
-    // counts.
+    // The operator died after creating the first claim, and then the manifest was edited. The
+    // recorded membership counts.
     scene.ensemble.spec.voters.replicas = 5;
     scene.record(json!({"initial": {"voters": [1, 2, 3]}}));
     let fresh = json!({"metadata": {"annotations": {"zookeeper.ensemble.dev/started": "false"}}});
@@ -75,7 +75,8 @@ fn an_ensemble_that_was_led_is_never_set_up_again() {
     "#]]);
 }
 
-/// An earlier release made it. It may replace one with data, and the operator may never have reached the members.
+/// An earlier release made it. It may replace one with data, and the operator may never have
+/// reached the members.
 #[test]
 fn an_unused_claim_that_does_not_say_that_it_is_the_first_proves_nothing() {
     let mut scene = scene("voters: {replicas: 1}");

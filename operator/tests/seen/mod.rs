@@ -1,5 +1,5 @@
-//! Tests the conclusions that the operator draws from a cluster's objects. Each case changes a few fields of real objects, and
-//! shows the result.
+//! Tests the conclusions that the operator draws from a cluster's objects. Each case changes a few
+//! fields of real objects, and shows the result.
 
 mod adoption;
 mod failed_pods;
@@ -165,8 +165,8 @@ fn a_lost_node_is_waited_for_unless_the_manifest_says_how_long() {
     assert_eq!(scene.member(2).unrecoverable, None);
 }
 
-/// Only the kubelet is dead. Kubernetes deletes the pod after five minutes, and nobody ends its server. The member is not
-/// healthy from then on, so growth and restarts wait for it.
+/// Only the kubelet is dead. Kubernetes deletes the pod after five minutes, and nobody ends its
+/// server. The member is not healthy from then on, so growth and restarts wait for it.
 #[test]
 fn a_member_that_serves_in_a_deleted_pod_on_a_lost_node_is_replaced() {
     let mut scene = three();
@@ -295,7 +295,8 @@ fn a_configuration_that_says_an_old_role_is_written_anew() {
     let whole = "db.autocreate=false\nserver.1:a:1:2\nserver.2:b:1:2\n";
     scene.seen.configs = vec![config(whole)];
     scene.check_plan(expect!["At rest\n"]);
-    // If both had empty disks it would begin a new history with the other one, although the third has the data.
+    // If both had empty disks it would begin a new history with the other one, although the third
+    // has the data.
     scene.seen.configs = vec![config("server.1:a:1:2\nserver.2:b:1:2\n")];
     scene.check_plan(expect!["rewrite the configuration of member 2\n"]);
     // With an empty disk it would elect itself.
@@ -370,7 +371,8 @@ fn a_pod_that_went_from_a_cordoned_node_was_drained() {
 #[test]
 fn an_address_that_leads_to_another_by_now_is_no_answer() {
     let mut scene = three();
-    // Members 1 and 3 were on a machine that has just restarted, and their pods have swapped addresses.
+    // Members 1 and 3 were on a machine that has just restarted, and their pods have swapped
+    // addresses.
     scene.hear(1, 2, "demo", State::Follower);
     scene.hear(3, 3, "another", State::Leader);
     let observed = scene.look().unwrap();
@@ -389,8 +391,9 @@ fn a_server_that_joins_another_ensemble_is_no_spare_voter() {
     };
     let mut scene = three();
     assert_eq!(step(&scene), "restart member 1");
-    // Member 2 is down, and the kubelet has not said so yet. Its address now leads to server 2 of another ensemble, which
-    // follows a single voter and is not in the membership yet. The first version of a membership is the same everywhere.
+    // Member 2 is down, and the kubelet has not said so yet. Its address now leads to server 2 of
+    // another ensemble, which follows a single voter and is not in the membership yet. The first
+    // version of a membership is the same everywhere.
     scene.hear(2, 2, "another", State::Follower);
     let report = scene.reports.get_mut(&ServerId(2)).unwrap();
     let servers = &mut report.membership.as_mut().unwrap().servers;
@@ -409,7 +412,8 @@ fn a_member_that_answers_runs_whatever_the_kubelet_said_last() {
     assert_eq!(scene.member(1).instance, Instance::Running);
 }
 
-/// The network between the control plane and the nodes is down. The members still reach each other and their clients.
+/// The network between the control plane and the nodes is down. The members still reach each other
+/// and their clients.
 #[test]
 fn voters_on_nodes_that_are_cut_off_from_the_control_plane_are_left_alone() {
     let mut scene = scene("config: {tickTime: 3000}");
@@ -429,7 +433,8 @@ fn voters_on_nodes_that_are_cut_off_from_the_control_plane_are_left_alone() {
 #[test]
 fn a_failed_pod_stays_while_the_leader_could_have_no_quorum_without_it() {
     let mut scene = three();
-    // Member 1 runs again and follows. The kubelet has not reported that yet, and its answer is lost.
+    // Member 1 runs again and follows. The kubelet has not reported that yet, and its answer is
+    // lost.
     scene.seen.pods.remove(0);
     scene.pod(1, waiting("CrashLoopBackOff", "", Some((137, ""))));
     scene.reports.remove(&ServerId(1));
@@ -446,8 +451,9 @@ fn a_failed_pod_stays_while_the_leader_could_have_no_quorum_without_it() {
 
 #[test]
 fn a_leader_of_long_ago_lets_no_voter_be_restarted_that_it_does_not_know() {
-    // Member 3 led when its machine was suspended, and member 4 has replaced it. Now member 1 is dead. Members 2 and 4
-    // serve, but the answer of 2 is lost, and the node of 4 is cut off from the control plane.
+    // Member 3 led when its machine was suspended, and member 4 has replaced it. Now member 1 is
+    // dead. Members 2 and 4 serve, but the answer of 2 is lost, and the node of 4 is cut off from
+    // the control plane.
     let mut scene = scene("");
     let voter = json!({"labels": {"zookeeper.ensemble.dev/role": "voter"}});
     for (id, ready) in [(1, "False"), (2, "True"), (4, "False")] {
@@ -475,7 +481,8 @@ fn a_leader_of_long_ago_lets_no_voter_be_restarted_that_it_does_not_know() {
     assert!(restored.look().unwrap().committed.is_some());
 }
 
-/// The control plane has lost the nodes, and calls their pods not ready. Pods are read live, but nodes are not.
+/// The control plane has lost the nodes, and calls their pods not ready. Pods are read live, but
+/// nodes are not.
 #[test]
 fn voters_that_are_cut_off_are_left_alone_though_the_cache_of_nodes_is_late() {
     let mut scene = three();
@@ -490,7 +497,8 @@ fn voters_that_are_cut_off_are_left_alone_though_the_cache_of_nodes_is_late() {
     assert_eq!(next(&cluster, &desired(&cluster), &observed).next, None);
 }
 
-/// All connections pass through a proxy that does not start. The server's own probe does not need it.
+/// All connections pass through a proxy that does not start. The server's own probe does not need
+/// it.
 #[test]
 fn a_corrected_template_reaches_a_lone_voter_behind_a_broken_sidecar() {
     let mut scene = scene("voters: {replicas: 1}");
@@ -508,8 +516,8 @@ fn a_corrected_template_reaches_a_lone_voter_behind_a_broken_sidecar() {
     assert_eq!(plan.to_string(), "restart member 1");
 }
 
-/// The file of member 1 was rewritten while the manifest had a mistake, which was then taken back. So its pod is up to
-/// date. Now its container has restarted, and has read that file.
+/// The file of member 1 was rewritten while the manifest had a mistake, which was then taken back.
+/// So its pod is up to date. Now its container has restarted, and has read that file.
 #[test]
 fn a_setting_that_was_taken_back_does_not_stay_in_a_rewritten_file() {
     let wrong = scene("config: {tickTime: 3000}").cluster();

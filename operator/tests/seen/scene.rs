@@ -201,7 +201,8 @@ impl Scene {
         self.ensemble.status = Some(serde_json::from_value(status).unwrap());
     }
 
-    /// Gives correct files to pods whose files the scene does not define. The operator has seen everything at once.
+    /// Gives correct files to pods whose files the scene does not define. The operator has seen
+    /// everything at once.
     fn with_files(&self) -> Seen {
         let mut seen = self.seen.clone();
         seen.note_beginnings("2026-01-01T00:00:00Z".parse().unwrap());

@@ -145,7 +145,8 @@ fn a_replaced_member_goes_for_good_and_one_that_was_scaled_away_stays() {
     scene.check_plan(expect![[r#"
         delete the data of member 4
     "#]]);
-    // Its node is out of reach. Its volume exists as long as its pod does, and nothing waits for that.
+    // Its node is out of reach. Its volume exists as long as its pod does, and nothing waits for
+    // that.
     scene.pod(
         4,
         json!({"metadata": {"deletionTimestamp": "2026-01-01T00:09:00Z"}}),
@@ -168,8 +169,8 @@ fn volumes_grow() {
     "#]]);
 }
 
-/// Member 2 was written off with its node. Before it could be removed, member 1 lost its volume. Now the node is back, and
-/// has ended the evicted pod.
+/// Member 2 was written off with its node. Before it could be removed, member 1 lost its volume.
+/// Now the node is back, and has ended the evicted pod.
 #[test]
 fn a_voter_that_was_written_off_is_started_if_the_quorum_is_lost_before_it_has_left() {
     let step = |phase: &str, voters: Value| {
@@ -192,7 +193,8 @@ fn a_voter_that_was_written_off_is_started_if_the_quorum_is_lost_before_it_has_l
     assert_eq!(step("Bound", json!([1, 3])), None);
 }
 
-/// The same, but the disk of another voter hangs. Member 3 goes on leading, and commits nothing without member 2.
+/// The same, but the disk of another voter hangs. Member 3 goes on leading, and commits nothing
+/// without member 2.
 #[test]
 fn a_voter_that_was_written_off_is_started_if_another_cannot_write() {
     let said = |blocked: Option<u32>| {
@@ -221,7 +223,8 @@ fn unscheduled() -> Value {
     json!({"spec": {"nodeName": null}, "status": status})
 }
 
-/// The claim of member 3 found no volume, so somebody has deleted it. The others cannot begin without it.
+/// The claim of member 3 found no volume, so somebody has deleted it. The others cannot begin
+/// without it.
 #[test]
 fn a_pending_pod_does_not_keep_a_founder_from_getting_a_new_claim() {
     let mut scene = three();
@@ -238,8 +241,8 @@ fn a_pending_pod_does_not_keep_a_founder_from_getting_a_new_claim() {
     ]);
 }
 
-/// The nodes of members 1 and 2 are lost with their volumes, and somebody replaces the claims with copies. These could
-/// elect one of themselves, though only member 3 has the latest writes.
+/// The nodes of members 1 and 2 are lost with their volumes, and somebody replaces the claims with
+/// copies. These could elect one of themselves, though only member 3 has the latest writes.
 #[test]
 fn a_pending_pod_does_not_wait_for_a_copy_from_a_backup() {
     let mut scene = scene("");
@@ -255,7 +258,8 @@ fn a_pending_pod_does_not_wait_for_a_copy_from_a_backup() {
     scene.check_plan(expect!["stop members 1 and 2\n"]);
 }
 
-/// A server must write its `zoo.cfg` at the start if that has changed. Without room it ends before it can answer.
+/// A server must write its `zoo.cfg` at the start if that has changed. Without room it ends before
+/// it can answer.
 #[test]
 fn a_volume_grows_without_a_leader_if_its_server_cannot_start() {
     let mut scene = scene("voters: {replicas: 1}, storage: {size: 20Gi}");
@@ -266,8 +270,9 @@ fn a_volume_grows_without_a_leader_if_its_server_cannot_start() {
     scene.check_plan(expect!["grow the volume of member 1\n"]);
 }
 
-/// Three nodes have one voter each, and member 2 is replaced. While its pod exists, its node is no better for the new voter
-/// than the others. Beside another voter, the loss of one node would cost the quorum from then on.
+/// Three nodes have one voter each, and member 2 is replaced. While its pod exists, its node is no
+/// better for the new voter than the others. Beside another voter, the loss of one node would cost
+/// the quorum from then on.
 #[test]
 fn a_replacement_waits_until_the_old_pod_has_freed_its_node() {
     let said = |deleted: &str, node_ready: &str| {

@@ -38,7 +38,8 @@ impl Facts {
     fn state(&self) -> Shipper {
         let (shipped, found) = (self.shipped.borrow().clone(), self.found.borrow().clone());
         if shipped.history.is_none() && shipped.is_waiting {
-            // The bucket's times are another ensemble's. The operator shows an error of a proof at once.
+            // The bucket's times are another ensemble's. The operator shows an error of a proof at
+            // once.
             return Shipper {
                 complete_until: None,
                 proof_error: shipped.last_error.clone(),

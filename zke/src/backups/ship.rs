@@ -146,14 +146,16 @@ impl Ship {
         let outcome = shipper.run(stop).await;
         shipper.close().await;
         if outcome.is_err() && self.listen.is_some() {
-            // The operator asks every second. The exit code would not reach it, because the pod is deleted.
+            // The operator asks every second. The exit code would not reach it, because the pod is
+            // deleted.
             tokio::time::sleep(Duration::from_secs(4)).await;
         }
         outcome.context("the last log segment was not shipped")
     }
 }
 
-/// Leaves a backup in a folder to its owner, with the histories that are there already: it holds all nodes, whatever their ACLs.
+/// Leaves a backup in a folder to its owner, with the histories that are there already: it holds
+/// all nodes, whatever their ACLs.
 fn keep_private(to: &str) {
     umask(Mode::RWXG | Mode::RWXO);
     // A folder that cannot be listed is a bucket, or new, or fails the first round.

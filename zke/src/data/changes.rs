@@ -44,7 +44,8 @@ pub(super) fn preview(sign: char, paths: &[String], is_dry_run: bool) -> Result<
     Ok(())
 }
 
-/// Sends writes in order, many at a time, and stops after the first batch that has an error other than `harmless`.
+/// Sends writes in order, many at a time, and stops after the first batch that has an error other
+/// than `harmless`.
 pub(super) async fn send(
     client: &Client,
     mut writes: impl ExactSizeIterator<Item = Request>,

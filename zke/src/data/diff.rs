@@ -1,4 +1,5 @@
-//! `diff`: merges two walks. It compares data, ACLs, kinds and owners, but no versions or times, which differ in every copy.
+//! `diff`: merges two walks. It compares data, ACLs, kinds and owners, but no versions or times,
+//! which differ in every copy.
 
 use std::cmp::Ordering;
 use std::path::PathBuf;
@@ -159,7 +160,8 @@ impl Diff {
     }
 }
 
-/// True if a seed changes this node: it ends all sessions, which frees their share of quotas, and replaces the membership.
+/// True if a seed changes this node: it ends all sessions, which frees their share of quotas, and
+/// replaces the membership.
 fn is_seeds_work(old: &Entry, new: Option<&Entry>) -> bool {
     match new {
         None => matches!(old.owner, Owner::Session(_)),

@@ -1,4 +1,5 @@
-//! Warns when nodes leave the protection of their grants. A tenant's nodes often have open ACLs, so a copy is open to everybody.
+//! Warns when nodes leave the protection of their grants. A tenant's nodes often have open ACLs, so
+//! a copy is open to everybody.
 
 use anyhow::Result;
 use node_core::replica::confinement::subtree_of_grant;
@@ -7,7 +8,8 @@ use node_core::replica::path::GRANTS;
 use crate::output::{self, count};
 use crate::view::{Detail, View, is_within};
 
-/// Warns of the grants that protect nodes at or below `top`, but not their `copy`. Only the superuser can read them.
+/// Warns of the grants that protect nodes at or below `top`, but not their `copy`. Only the
+/// superuser can read them.
 pub(super) async fn warn_of_lost(view: &View, top: &str, copy: Option<&str>) -> Result<()> {
     let parent = view.read(vec![(GRANTS.into(), true)], Detail::Stat).await?;
     let names = parent.iter().flatten().flat_map(|it| &it.children);

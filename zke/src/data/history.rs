@@ -1,4 +1,5 @@
-//! `history`: unfolds transactions into changes of nodes, and joins those that one session has made in a row.
+//! `history`: unfolds transactions into changes of nodes, and joins those that one session has made
+//! in a row.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
@@ -22,7 +23,8 @@ pub(crate) struct History {
     /// The top of the subtree, which need not exist any more
     #[arg(default_value = ".")]
     path: String,
-    /// Begin after this zxid or time, like 1h; --at or --before is the end [default: all that the source has]
+    /// Begin after this zxid or time, like 1h; --at or --before is the end [default: all that the
+    /// source has]
     #[arg(long, value_name = "POINT", value_parser = time::point)]
     since: Option<Point>,
     /// Print a line for each change, without grouping
@@ -165,7 +167,8 @@ enum Action {
 #[derive(Default)]
 struct Unfolder {
     top: String,
-    /// The ephemeral nodes that were seen, for logs in which the end of a session does not list them.
+    /// The ephemeral nodes that were seen, for logs in which the end of a session does not list
+    /// them.
     owned: HashMap<SessionId, BTreeSet<String>>,
     owners: HashMap<String, SessionId>,
     /// The open sessions whose start was seen.
@@ -226,7 +229,8 @@ impl Unfolder {
     }
 }
 
-/// Changes of one kind that one session has made without a pause. Other sessions may have written in between.
+/// Changes of one kind that one session has made without a pause. Other sessions may have written
+/// in between.
 struct Group {
     first: TxnHeader,
     last: TxnHeader,

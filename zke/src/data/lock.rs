@@ -1,4 +1,5 @@
-//! `lock`: shows the queue of a lock, a semaphore or an election, as Curator and kazoo build it. It takes no lock.
+//! `lock`: shows the queue of a lock, a semaphore or an election, as Curator and kazoo build it. It
+//! takes no lock.
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -53,7 +53,8 @@ impl Ls {
 pub(crate) struct Get {
     /// The node
     path: String,
-    /// Fail rather than show old data: refuse files, backups, the past and read-only servers. A replaced leader of Apache's may still give old data
+    /// Fail rather than show old data: refuse files, backups, the past and read-only servers. A
+    /// replaced leader of Apache's may still give old data
     #[arg(long)]
     linearizable: bool,
 }

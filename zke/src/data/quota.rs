@@ -1,4 +1,5 @@
-//! `quota`: reads and writes the nodes below `/zookeeper/quota` as zkCli does (docs/reference/protocol.md §2.9).
+//! `quota`: reads and writes the nodes below `/zookeeper/quota` as zkCli does
+//! (docs/reference/protocol.md §2.9).
 
 use anyhow::{Result, bail, ensure};
 use node_client::CreateMode;

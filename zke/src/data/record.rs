@@ -1,4 +1,5 @@
-//! A node as JSON: the result of `export` and of `-o json`. Zxids and sessions are hex strings, because many readers round large numbers.
+//! A node as JSON: the result of `export` and of `-o json`. Zxids and sessions are hex strings,
+//! because many readers round large numbers.
 
 use std::fmt::{self, Display};
 

@@ -1,4 +1,5 @@
-//! `restore`: reads the wanted tree and the present one, shows the difference, and writes it into the running ensemble.
+//! `restore`: reads the wanted tree and the present one, shows the difference, and writes it into
+//! the running ensemble.
 
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -23,7 +24,8 @@ use crate::view::is_within;
 pub(crate) struct Restore {
     /// The top of the subtree. Restoring / ends all sessions
     path: String,
-    /// Read the old tree from this backup, data directory or ensemble [default: the ensemble's own log]
+    /// Read the old tree from this backup, data directory or ensemble [default: the ensemble's own
+    /// log]
     #[arg(long, value_name = "SOURCE")]
     from: Option<String>,
     /// Its dataLogDir
@@ -179,7 +181,8 @@ fn done(all: &Preview) -> String {
     format!("created {created}, changed {changed}, deleted {deleted}{kept}")
 }
 
-/// The grants that must come back before a subtree does, because its nodes would be open to everybody. `/` has them in it.
+/// The grants that must come back before a subtree does, because its nodes would be open to
+/// everybody. `/` has them in it.
 fn grants_for(
     wanted: &DataTree,
     present: &DataTree,
@@ -216,8 +219,8 @@ fn grants_for(
     Ok(lost.into_iter().map(create).collect())
 }
 
-/// Finds the nodes of the old tree that stay of another kind, which the servers delete in time, and adds them to the blocked ones.
-/// Curator, for example, makes missing parents again as containers.
+/// Finds the nodes of the old tree that stay of another kind, which the servers delete in time, and
+/// adds them to the blocked ones. Curator, for example, makes missing parents again as containers.
 fn block_short_lived(
     all: &mut Preview,
     wanted: &DataTree,

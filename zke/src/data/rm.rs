@@ -1,4 +1,5 @@
-//! `rm`: deletes a node or a subtree. It is the way out of a full memory, so it must not depend on long lists of children.
+//! `rm`: deletes a node or a subtree. It is the way out of a full memory, so it must not depend on
+//! long lists of children.
 
 use anyhow::{Context as _, Result, ensure};
 use node_client::{Client, Error, ErrorCode, Request, Response, op};

@@ -109,7 +109,8 @@ impl Change {
         }
     }
 
-    /// True if waiting is useless. Recovering and suspending go on in spite of trouble with the old members.
+    /// True if waiting is useless. Recovering and suspending go on in spite of trouble with the old
+    /// members.
     fn is_stopped_by(&self, condition: &Condition) -> bool {
         let reason = condition.reason.as_str();
         condition.status == "True"
@@ -126,7 +127,8 @@ impl Change {
     }
 }
 
-/// Judges the replacement of a member. `has_left` remembers its absence, since a later member may get the same id.
+/// Judges the replacement of a member. `has_left` remembers its absence, since a later member may
+/// get the same id.
 pub fn replacement(ensemble: &ZooKeeperEnsemble, old: &MemberStatus, has_left: &mut bool) -> State {
     let (id, role) = (old.id, old.role.as_str());
     let unseen =

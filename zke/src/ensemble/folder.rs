@@ -1,4 +1,5 @@
-//! The folder of `zookeeper-operator local`. Changes of the spec go into the manifest that it names.
+//! The folder of `zookeeper-operator local`. Changes of the spec go into the manifest that it
+//! names.
 
 use std::fs::{self, File, TryLockError};
 use std::io::Write;
@@ -52,7 +53,8 @@ impl Folder {
         let locked = File::open(&path).with_context(failed)?.try_lock_shared();
         match locked {
             Err(TryLockError::WouldBlock) => Ok(()),
-            // The operator runs on a file system without locks, too. Nothing tells there if it does.
+            // The operator runs on a file system without locks, too. Nothing tells there if it
+            // does.
             Err(TryLockError::Error(_)) => Ok(()),
             Ok(()) => bail!(
                 "nothing runs in {}; start `zookeeper-operator local`",

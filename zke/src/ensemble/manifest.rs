@@ -1,5 +1,6 @@
-//! Changes the text of a manifest. It only inserts fields and replaces single values, so comments, layout and other documents stay.
-//! The operator's parser then checks that nothing else has changed.
+//! Changes the text of a manifest. It only inserts fields and replaces single values, so comments,
+//! layout and other documents stay. The operator's parser then checks that nothing else has
+//! changed.
 
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -97,7 +98,8 @@ fn find_spec<'a>(objects: &'a [Node<'a>]) -> Option<(&'a Node<'a>, &'a Node<'a>)
         })
 }
 
-/// The replacements that merge `patch` into a field. `None` if its value has an anchor or is an alias: other places would change, too.
+/// The replacements that merge `patch` into a field. `None` if its value has an anchor or is an
+/// alias: other places would change, too.
 fn merge(
     text: &str,
     key: &Node<'_>,

@@ -1,5 +1,6 @@
-//! The commands for an operator's ensembles, on Kubernetes and with `local`. They read the status and set fields of the manifest.
-//! The operator takes every step but those of `rebalance`, and a command may be interrupted at any time.
+//! The commands for an operator's ensembles, on Kubernetes and with `local`. They read the status
+//! and set fields of the manifest. The operator takes every step but those of `rebalance`, and a
+//! command may be interrupted at any time.
 
 pub mod change;
 pub mod manifest;
@@ -55,7 +56,8 @@ pub(crate) enum Command {
         #[arg(long, value_name = "MEMBER")]
         to: Option<String>,
     },
-    /// Replace one member by a new one with a new volume, as for a bad disk or the wrong zone. The new one catches up first
+    /// Replace one member by a new one with a new volume, as for a bad disk or the wrong zone. The
+    /// new one catches up first
     Replace {
         #[command(flatten)]
         changed: Changed,
@@ -66,7 +68,8 @@ pub(crate) enum Command {
         #[arg(long)]
         cancel: bool,
     },
-    /// Spread the clients evenly over the members. Those that move reconnect, and keep their sessions
+    /// Spread the clients evenly over the members. Those that move reconnect, and keep their
+    /// sessions
     Rebalance {
         #[command(flatten)]
         named: Named,
@@ -83,7 +86,8 @@ pub(crate) enum Command {
     /// Inspect a StatefulSet of Apache ZooKeeper, and print the manifest that takes it over
     #[command(visible_alias = "migrate")]
     MoveIn(move_in::MoveIn),
-    /// Make a standby an ensemble of its own. Start this while the source runs, and stop the source when it says so
+    /// Make a standby an ensemble of its own. Start this while the source runs, and stop the source
+    /// when it says so
     Promote {
         #[command(flatten)]
         changed: Changed,
@@ -107,7 +111,8 @@ pub(crate) enum Command {
 /// The subject of a command.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Named {
-    /// A name on Kubernetes, or a folder of `zookeeper-operator local`, such as demo.zke or ./state [default: that of -e]
+    /// A name on Kubernetes, or a folder of `zookeeper-operator local`, such as demo.zke or ./state
+    /// [default: that of -e]
     #[arg(value_name = "NAME|FOLDER")]
     name: Option<String>,
 }

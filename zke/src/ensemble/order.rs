@@ -1,4 +1,5 @@
-//! The commands that change a manifest: each checks, asks, sets its field, and follows the operator.
+//! The commands that change a manifest: each checks, asks, sets its field, and follows the
+//! operator.
 
 use std::time::{Duration, Instant};
 

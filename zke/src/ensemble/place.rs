@@ -1,4 +1,5 @@
-//! The two homes of an ensemble. The spelling alone decides, so a stray folder never stands in for a cluster, nor the other way round.
+//! The two homes of an ensemble. The spelling alone decides, so a stray folder never stands in for
+//! a cluster, nor the other way round.
 
 use anyhow::{Result, bail};
 use kube::ResourceExt;

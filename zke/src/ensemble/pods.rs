@@ -1,4 +1,5 @@
-//! The names of the pods that have certain addresses, as far as the user may list pods. A refusal is no error: the address is shown.
+//! The names of the pods that have certain addresses, as far as the user may list pods. A refusal
+//! is no error: the address is shown.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -20,7 +21,8 @@ impl Pods {
         Self { client, known }
     }
 
-    /// Asks for those of the addresses that are not known. A cluster may have too many pods to list them all.
+    /// Asks for those of the addresses that are not known. A cluster may have too many pods to list
+    /// them all.
     pub(crate) async fn look_up(&mut self, mut hosts: BTreeSet<String>) {
         self.known.retain(|_, (_, at)| at.elapsed() < KEPT);
         hosts.retain(|host| !self.known.contains_key(host));

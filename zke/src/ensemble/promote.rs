@@ -1,7 +1,7 @@
 //! The guard of `promote`: finds the value for `promoteAt`.
 //!
-//! A leader tells its last zxid only while it serves, which ends moments after its followers. So the source is watched while a person
-//! stops it. Nothing here changes the source.
+//! A leader tells its last zxid only while it serves, which ends moments after its followers. So
+//! the source is watched while a person stops it. Nothing here changes the source.
 
 use std::time::{Duration, Instant};
 
@@ -26,7 +26,8 @@ pub(crate) struct Proof {
     /// The source is already stopped, and this was its leader's last zxid
     #[arg(long, value_name = "ZXID", value_parser = zxid, conflicts_with = "ask")]
     last_zxid: Option<u64>,
-    /// The client ports of the source's voters, as this machine reaches them [default: those of spec.follow]
+    /// The client ports of the source's voters, as this machine reaches them [default: those of
+    /// spec.follow]
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     ask: Vec<String>,
 }
@@ -72,7 +73,8 @@ impl Guard<'_> {
         Ok(self.wait_for(last).await?.zxid.unwrap_or_default())
     }
 
-    /// Reads the zxid of the source's leader until there is none, and too few voters run to elect one.
+    /// Reads the zxid of the source's leader until there is none, and too few voters run to elect
+    /// one.
     async fn watch(&self, mut addresses: Vec<String>) -> Result<u64> {
         if addresses.is_empty() {
             let voters = source(&self.record.servers).servers.into_values();
@@ -99,7 +101,8 @@ impl Guard<'_> {
                     output::note(format!("Stop the source's followers now, for good. Stop its leader, {address}, last."));
                     progress.set("waiting for the source to stop");
                     last = last.max(Some(zxid));
-                    // Only the leader is asked, so that a follower's dead machine delays no reading.
+                    // Only the leader is asked, so that a follower's dead machine delays no
+                    // reading.
                     while let Some(zxid) = srvr(address).await.as_deref().and_then(leader_zxid) {
                         last = last.max(Some(zxid));
                         self.pause(began).await?;

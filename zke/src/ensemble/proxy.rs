@@ -1,4 +1,5 @@
-//! Chooses the proxy for the API server as kubectl does. The library compares `NO_PROXY` with the proxy's address instead.
+//! Chooses the proxy for the API server as kubectl does. The library compares `NO_PROXY` with the
+//! proxy's address instead.
 
 use std::ffi::{OsStr, OsString};
 use std::net::IpAddr;
@@ -37,7 +38,8 @@ pub(super) fn choose(config: &mut Config, file: &Kubeconfig, context: Option<&st
     Ok(())
 }
 
-/// Starts the program anew if `NO_PROXY` has an empty entry, as `NO_PROXY=$NO_PROXY,host` leaves one. The library refuses that.
+/// Starts the program anew if `NO_PROXY` has an empty entry, as `NO_PROXY=$NO_PROXY,host` leaves
+/// one. The library refuses that.
 pub(crate) fn tidy_no_proxy(program: &OsStr, words: &[OsString]) -> Result<()> {
     let list = variable(NO_PROXY).unwrap_or_else(|| "*".into());
     let (empty, entries): (Vec<_>, Vec<_>) = list.split(',').partition(|it| it.trim().is_empty());
@@ -67,7 +69,8 @@ fn own(file: &Kubeconfig, context: Option<&str>) -> Option<String> {
     cluster.proxy_url.clone().filter(|it| !it.is_empty())
 }
 
-/// True if an entry of `NO_PROXY` covers a server: as an address, a network or a domain, perhaps with the port.
+/// True if an entry of `NO_PROXY` covers a server: as an address, a network or a domain, perhaps
+/// with the port.
 fn covers(entry: &str, host: &str, port: u16) -> bool {
     let entry = entry.trim().to_ascii_lowercase();
     let entry = entry

@@ -1,5 +1,5 @@
-//! The way to an ensemble's client ports. On Kubernetes each member gets a port on loopback, and each connection its own forward.
-//! So a session outlives the pod with which it began.
+//! The way to an ensemble's client ports. On Kubernetes each member gets a port on loopback, and
+//! each connection its own forward. So a session outlives the pod with which it began.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -153,7 +153,8 @@ async fn identity(place: &Place, name: &str) -> Result<Arc<ClientConfig>> {
     Ok(Arc::new(config))
 }
 
-/// Serves one member's port. The client only sees a closed connection, so each new kind of failure is printed.
+/// Serves one member's port. The client only sees a closed connection, so each new kind of failure
+/// is printed.
 pub(super) async fn forward(listener: TcpListener, pods: Api<Pod>, pod: String, port: u16) {
     let (mut connections, mut told) = (JoinSet::new(), String::new());
     loop {

@@ -1,4 +1,5 @@
-//! `zke rebalance`: takes the operator's rounds once, by talking to the members. Nothing in the manifest changes.
+//! `zke rebalance`: takes the operator's rounds once, by talking to the members. Nothing in the
+//! manifest changes.
 
 use anyhow::{Context, Result, ensure};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -22,7 +23,8 @@ use crate::output::{self, Exit, Output};
 /// The flags of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Spread {
-    /// Leave no clients on these members, unless there are no others [default: spec.rebalance.keepOff]
+    /// Leave no clients on these members, unless there are no others [default:
+    /// spec.rebalance.keepOff]
     #[arg(long, value_name = "MEMBERS", ignore_case = true, value_parser = PossibleValuesParser::new(["leader", "voters"]).map(keep_off))]
     keep_off: Option<KeepOff>,
 }

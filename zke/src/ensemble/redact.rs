@@ -1,5 +1,6 @@
-//! Keeps secrets out of a report. The free text of a manifest is hidden where it stands, and wherever a message or a log quotes it.
-//! So is all that has the form of a secret. Names and paths of znodes are not secrets.
+//! Keeps secrets out of a report. The free text of a manifest is hidden where it stands, and
+//! wherever a message or a log quotes it. So is all that has the form of a secret. Names and paths
+//! of znodes are not secrets.
 
 use std::cmp::Reverse;
 
@@ -112,7 +113,8 @@ fn is_in_word(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 
-/// Leaves longer words alone, so that an annotation "zookeeper" does not spoil the names of all metrics.
+/// Leaves longer words alone, so that an annotation "zookeeper" does not spoil the names of all
+/// metrics.
 fn without_word(text: &str, secret: &str) -> String {
     let (mut clean, mut from) = (String::new(), 0);
     for (at, _) in text.match_indices(secret) {
@@ -161,7 +163,8 @@ fn clean_word(word: &str) -> String {
     }
 }
 
-/// Cuts a line after `password=`, `"token":` or `<Signature>`. Nothing tells where such a value ends.
+/// Cuts a line after `password=`, `"token":` or `<Signature>`. Nothing tells where such a value
+/// ends.
 fn without_assignment(line: String) -> String {
     let is_secret = |at: usize| {
         let before = line[..at].trim_end_matches(['"', '\'', '\\', ' ']);

@@ -1,5 +1,6 @@
-//! One archive for a bug report. It reads no Secret, no `zoo.cfg`, no znode and no sidecar's log, and all the rest passes the
-//! [`Redactor`]. A broken ensemble needs it most, so a part that cannot be had is only listed.
+//! One archive for a bug report. It reads no Secret, no `zoo.cfg`, no znode and no sidecar's log,
+//! and all the rest passes the [`Redactor`]. A broken ensemble needs it most, so a part that cannot
+//! be had is only listed.
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};

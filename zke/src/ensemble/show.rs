@@ -370,7 +370,8 @@ fn headline(ensemble: &ZooKeeperEnsemble) -> Result<&ZooKeeperEnsembleStatus> {
     Ok(status)
 }
 
-/// The conditions that are not as they should be, without those that only repeat the plan or each other.
+/// The conditions that are not as they should be, without those that only repeat the plan or each
+/// other.
 fn problems(status: &ZooKeeperEnsembleStatus) -> impl Iterator<Item = &Condition> {
     status
         .conditions

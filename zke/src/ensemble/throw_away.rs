@@ -1,4 +1,5 @@
-//! An ensemble that lives as long as one command: an object on Kubernetes, or a `zookeeper-operator local` in a temporary folder.
+//! An ensemble that lives as long as one command: an object on Kubernetes, or a
+//! `zookeeper-operator local` in a temporary folder.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -55,7 +56,8 @@ impl ThrowAway {
         }
     }
 
-    /// Waits until it serves. A pod without a node may wait for an autoscaler, so that is no failure yet.
+    /// Waits until it serves. A pod without a node may wait for an autoscaler, so that is no
+    /// failure yet.
     pub(crate) async fn wait_until_ready(&mut self, max_wait: Duration) -> Result<()> {
         let (progress, began) = (Progress::start("waiting for the operator"), Instant::now());
         loop {

@@ -1,5 +1,5 @@
-//! Splits a line into words. Commands, flags and the path follow the rules of `sh`. Later words are taken as typed, as in zkCli,
-//! unless they begin with a quote.
+//! Splits a line into words. Commands, flags and the path follow the rules of `sh`. Later words are
+//! taken as typed, as in zkCli, unless they begin with a quote.
 
 use anyhow::{Result, bail, ensure};
 use serde::de::IgnoredAny;
@@ -47,7 +47,8 @@ fn as_typed(text: &str) -> (String, &str) {
     (word.replace("\\ ", " "), rest)
 }
 
-/// The first word as `sh` reads it, and the rest. In data, nothing may stand between the quotes: `"{"a":1}"` would lose the inner ones.
+/// The first word as `sh` reads it, and the rest. In data, nothing may stand between the quotes:
+/// `"{"a":1}"` would lose the inner ones.
 fn unquote(text: &str, is_data: bool) -> Result<(String, &str)> {
     let (mut word, mut open, mut chars) = (String::new(), None, text.chars());
     while let Some(c) = chars.next() {

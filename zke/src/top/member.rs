@@ -1,4 +1,5 @@
-//! The session with one server. It is opened again after a failure, so a member that returns is shown again.
+//! The session with one server. It is opened again after a failure, so a member that returns is
+//! shown again.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Adds up the samples of all members. Many small things must not hide a large one. So the lesser children of a node share a row,
-//! `/locks/*`, and so do the lesser sessions of a host.
+//! Adds up the samples of all members. Many small things must not hide a large one. So the lesser
+//! children of a node share a row, `/locks/*`, and so do the lesser sessions of a host.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

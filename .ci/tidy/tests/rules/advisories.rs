@@ -1,5 +1,5 @@
-//! Checks the page of advisories: each row names tests that exist, or says why there is none, and the server announces no newer
-//! release than the page covers.
+//! Checks the page of advisories: each row names tests that exist, or says why there is none, and
+//! the server announces no newer release than the page covers.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 

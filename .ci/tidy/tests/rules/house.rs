@@ -1,4 +1,5 @@
-//! Checks the rules for imports. The diagrams in `docs/internals/architecture.md` show the imports; `UPDATE_EXPECT=1` redraws them.
+//! Checks the rules for imports. The diagrams in `docs/internals/architecture.md` show the imports;
+//! `UPDATE_EXPECT=1` redraws them.
 
 use std::fs;
 
@@ -21,10 +22,11 @@ const CRATES: &[&str] = &[
     "zke/src",
 ];
 
-/// Imports that are forbidden although they would not be circular: a crate, a module, and the module that it must not use.
+/// Imports that are forbidden although they would not be circular: a crate, a module, and the
+/// module that it must not use.
 const STRANGERS: &[(&str, &str, &str)] = &[
-    // `peer` agrees on a history, and does not know what is in a transaction. `replica` holds the tree, and does not know
-    // that there are other servers.
+    // `peer` agrees on a history, and does not know what is in a transaction. `replica` holds the
+    // tree, and does not know that there are other servers.
     ("node/core/src", "peer", "replica"),
     ("node/core/src", "replica", "peer"),
     // A leader's checks do not know about elections.

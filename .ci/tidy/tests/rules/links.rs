@@ -1,4 +1,5 @@
-//! Checks that the links in Markdown, and the pages that any file names, exist. It follows no link out of the repository.
+//! Checks that the links in Markdown, and the pages that any file names, exist. It follows no link
+//! out of the repository.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 

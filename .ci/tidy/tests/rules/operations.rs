@@ -1,4 +1,5 @@
-//! Finds copies of the operations' numbers: a constant with an operation's name and number, or a number in a field `op`.
+//! Finds copies of the operations' numbers: a constant with an operation's name and number, or a
+//! number in a field `op`.
 
 use tidy::{check, code, rust};
 

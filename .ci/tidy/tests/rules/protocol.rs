@@ -1,15 +1,18 @@
-//! Checks that all citations of `docs/reference/protocol.md`, and the links within it, lead to existing sections.
+//! Checks that all citations of `docs/reference/protocol.md`, and the links within it, lead to
+//! existing sections.
 
 use std::collections::BTreeMap;
 
 use tidy::markdown::anchor;
 use tidy::{Source, check, sources};
 
-/// Path of the description. In a citation, the section sign and a number follow it, or a range of two sections.
+/// Path of the description. In a citation, the section sign and a number follow it, or a range of
+/// two sections.
 const PROTOCOL: &str = "docs/reference/protocol.md";
 const SECTION: char = '\u{a7}';
 
-/// The sections of the protocol's description: their numbers, and the anchors that GitHub generates from their headings.
+/// The sections of the protocol's description: their numbers, and the anchors that GitHub generates
+/// from their headings.
 fn protocol_sections(text: &str) -> BTreeMap<&str, String> {
     let headings = text.lines().filter(|line| line.starts_with("##"));
     let titles = headings.map(|line| line.trim_start_matches('#').trim());

@@ -1,5 +1,5 @@
-//! Limits the length of files and functions, and requires a module doc in each file. Comments count against no limit,
-//! so that nobody shortens an explanation to make room for code.
+//! Limits the length of files and functions, and requires a module doc in each file. Comments count
+//! against no limit, so that nobody shortens an explanation to make room for code.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
@@ -7,6 +7,8 @@ use tidy::{Source, check, code, rust};
 
 const FILE_LINES_MAX: usize = 600;
 const FUNCTION_LINES_MAX: usize = 70;
+/// The width of rustfmt, which does not wrap comments on stable Rust.
+const COMMENT_COLUMNS_MAX: usize = 100;
 
 /// Files that may exceed the limit because they are tables, each with its reason.
 const TABLES: &[(&str, &str)] = &[("e2e/src/faults/rows.rs", "one row for each fault")];
@@ -33,8 +35,8 @@ fn files_are_short() {
     check(&long.collect::<Vec<_>>());
 }
 
-/// The name and length of every function. Relies on rustfmt: a function ends at the closing brace with the same
-/// indentation.
+/// The name and length of every function. Relies on rustfmt: a function ends at the closing brace
+/// with the same indentation.
 fn functions(text: &str) -> Vec<(String, usize)> {
     let lines: Vec<&str> = code(text).map(|(_, line)| line).collect();
     let mut functions = Vec::new();
@@ -94,6 +96,41 @@ fn functions_fit_a_screen() {
         ));
     }
     check(&problems);
+}
+
+/// The numbers of the comment lines that are too wide. Drawings, examples and tables cannot be
+/// wrapped, so they may be wider.
+fn wide_comments(text: &str) -> Vec<usize> {
+    let mut is_fenced = false;
+    let mut wide = Vec::new();
+    for (index, line) in text.lines().enumerate() {
+        let Some(comment) = line.trim_start().strip_prefix("//") else {
+            continue;
+        };
+        let comment = comment.trim_start_matches(['/', '!']);
+        is_fenced ^= comment.starts_with(" ```");
+        let is_prose = !is_fenced && !comment.starts_with(" |") && !comment.starts_with("     ");
+        if is_prose && line.chars().count() > COMMENT_COLUMNS_MAX {
+            wide.push(index + 1);
+        }
+    }
+    wide
+}
+
+#[test]
+fn only_prose_must_be_wrapped() {
+    let long = "word ".repeat(20);
+    let text = format!("//! ```text\n//! {long}\n//! ```\n/// | {long}\n    // {long}\n");
+    assert_eq!(wide_comments(&text), [5]);
+}
+
+#[test]
+fn comments_are_wrapped() {
+    let wide = rust().flat_map(|Source { path, text }| {
+        let lines = wide_comments(&text).into_iter();
+        lines.map(move |line| format!("{path}:{line}: wrap it at {COMMENT_COLUMNS_MAX} columns"))
+    });
+    check(&wide.collect::<Vec<_>>());
 }
 
 #[test]

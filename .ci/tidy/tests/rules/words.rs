@@ -25,7 +25,8 @@ const ABSENT: &[(&str, &[&str])] = &[
     ("node/storage/src", &["println!(", "process::exit"]),
     ("node/src", &["println!(", "process::exit"]),
     ("operator/model/src", IMPURE),
-    // The first four let a test pass without running: call `e2e::needs`. The last one hides it from `e2e::harness`.
+    // The first four let a test pass without running: call `e2e::needs`. The last one hides it from
+    // `e2e::harness`.
     (
         "e2e/tests",
         &[
@@ -38,7 +39,8 @@ const ABSENT: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Words that must not occur anywhere. They are split in two, so that the test does not find them in this list.
+/// Words that must not occur anywhere. They are split in two, so that the test does not find them
+/// in this list.
 const LEFTOVERS: &[(&str, &str)] = &[
     ("TO", "DO"),
     ("FIX", "ME"),
@@ -78,8 +80,8 @@ fn what_must_be_absent_is_absent() {
     check(&problems);
 }
 
-/// A path into this clone or into a home folder works on one machine only. The rule asks the machine on which it runs, which is
-/// where such a path would have been written.
+/// A path into this clone or into a home folder works on one machine only. The rule asks the
+/// machine on which it runs, which is where such a path would have been written.
 #[test]
 fn no_path_of_this_machine_is_written_down() {
     let folders = [Some(root()), std::env::home_dir()].into_iter().flatten();
@@ -95,8 +97,9 @@ fn no_path_of_this_machine_is_written_down() {
     check(&problems);
 }
 
-/// True if a line has an absolute path that leads to something in `folder`. A clone may be in `/src` or `/zookeeper`, so neither
-/// the end of a longer path counts, nor a znode for which there is no file.
+/// True if a line has an absolute path that leads to something in `folder`. A clone may be in
+/// `/src` or `/zookeeper`, so neither the end of a longer path counts, nor a znode for which there
+/// is no file.
 fn names_file_in(line: &str, folder: &str) -> bool {
     let is_in_path = |c: char| c.is_alphanumeric() || "/._-}".contains(c);
     let rests = line

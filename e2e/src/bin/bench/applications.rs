@@ -1,4 +1,5 @@
-//! The loads of applications: threads that share a session of the Java client, watches, lists, locks, short sessions.
+//! The loads of applications: threads that share a session of the Java client, watches, lists,
+//! locks, short sessions.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -22,7 +23,8 @@ use crate::{loads, setup};
 #[derive(Clone, Copy)]
 enum Work {
     Java(java::Load),
-    /// These two have our own client, because the Java client needs two threads for each session, and would be the limit.
+    /// These two have our own client, because the Java client needs two threads for each session,
+    /// and would be the limit.
     Watchers,
     Churn,
 }

@@ -26,7 +26,8 @@ pub(crate) struct Args {
         required_if_eq("systems", "before")
     )]
     pub(crate) before: Option<PathBuf>,
-    /// Start no servers, and run gets and sets on this ensemble. Creates /bench, and deletes it at the end
+    /// Start no servers, and run gets and sets on this ensemble. Creates /bench, and deletes it at
+    /// the end
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, conflicts_with_all = ["parts", "systems", "before", "etcd"])]
     pub(crate) servers: Vec<SocketAddr>,
     /// Add this etcd to the parts `failover` and `keys`; `.ci/packages etcd` fetches one
@@ -52,7 +53,8 @@ pub(crate) struct Args {
     /// Seconds after which a system counts as never recovering
     #[arg(long, default_value_t = 60)]
     pub(crate) deadline: u64,
-    /// Nodes in the parts `keys`, `outage`, `large`, `lists`, `memory` and `backup`; `growth` goes from a hundredth to ten times as many
+    /// Nodes in the parts `keys`, `outage`, `large`, `lists`, `memory` and `backup`; `growth` goes
+    /// from a hundredth to ten times as many
     #[arg(long, default_value_t = 1_000_000)]
     pub(crate) nodes: usize,
     /// Clients in the parts `storm` and `growth`, if the limit of open files allows so many
@@ -100,7 +102,8 @@ fn address(text: &str) -> Result<SocketAddr, String> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Part {
-    /// Apache's Java client with one and with ten sessions: gets, watches, lists and multis among sets
+    /// Apache's Java client with one and with ten sessions: gets, watches, lists and multis among
+    /// sets
     Java,
     /// Large values, a contended lock, 5,000 watchers, short sessions, and an observer
     Recipes,
@@ -110,7 +113,8 @@ pub(crate) enum Part {
     Loads,
     /// The loads of RaftKeeper and keeper-bench
     Published,
-    /// A large tree with a skewed choice of keys: reads, writes, inserts, and latency at a fixed rate. Also `sync` and a read
+    /// A large tree with a skewed choice of keys: reads, writes, inserts, and latency at a fixed
+    /// rate. Also `sync` and a read
     Keys,
     /// The same tree and fixed rate, and `kill -9` of the leader: failed and delayed requests
     Outage,
@@ -123,11 +127,14 @@ pub(crate) enum Part {
     Remote,
     /// A large tree: latency during snapshots, then a restart of all servers
     Large,
-    /// Ten times `--nodes`: writes against those of a small tree, then a restart of one member. Runs only if it is named
+    /// Ten times `--nodes`: writes against those of a small tree, then a restart of one member.
+    /// Runs only if it is named
     Trees,
-    /// Ten times `--nodes`: a restart of one member with the longest log that full load leaves. Runs only if it is named
+    /// Ten times `--nodes`: a restart of one member with the longest log that full load leaves.
+    /// Runs only if it is named
     Restart,
-    /// Ten times `--nodes`: a planned restart after full load, and a new observer under 10,000 writes a second. Runs only if it is named
+    /// Ten times `--nodes`: a planned restart after full load, and a new observer under 10,000
+    /// writes a second. Runs only if it is named
     CatchUp,
     /// Long lists of children, and another client's slowest read meanwhile
     Lists,
@@ -139,7 +146,8 @@ pub(crate) enum Part {
     Sessions,
     /// All clients come back at once and set their watches again
     Storm,
-    /// Very many sessions with an ephemeral node and a watch on five voters, and `kill -9` of the leader
+    /// Very many sessions with an ephemeral node and a watch on five voters, and `kill -9` of the
+    /// leader
     Crowd,
     /// The cost of scraping our servers every second
     Scrapes,

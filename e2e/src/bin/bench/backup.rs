@@ -1,4 +1,5 @@
-//! The time and memory that `zke` takes for a large tree, and the cost of shipping for writers. The S3 server shares their cores.
+//! The time and memory that `zke` takes for a large tree, and the cost of shipping for writers. The
+//! S3 server shares their cores.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -74,8 +75,8 @@ fn restore(args: &Args, stored: &Zke) -> Result<Sample> {
     Ok(sample)
 }
 
-/// The rate without a shipper is measured before and after the others, so that a drift cancels out. A piece goes out every second, so
-/// that a short measurement has its full share of them.
+/// The rate without a shipper is measured before and after the others, so that a drift cancels out.
+/// A piece goes out every second, so that a short measurement has its full share of them.
 fn shipping(args: &Args, ensemble: &Ensemble, s3: &S3, url: &str) -> Result<Sample> {
     let addresses = setup::followers_first(ensemble)?;
     let [warm_up, time] = [args.warm_up, args.seconds].map(Duration::from_secs);

@@ -1,5 +1,6 @@
-//! Very many sessions on five members, each with an ephemeral node and a watch; then the leader is killed. A process may open only so
-//! many files, so the sessions live in child processes, which run [`sessions`](crate::sessions).
+//! Very many sessions on five members, each with an ephemeral node and a watch; then the leader is
+//! killed. A process may open only so many files, so the sessions live in child processes, which
+//! run [`sessions`](crate::sessions).
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -26,7 +27,8 @@ pub(crate) fn table(cx: &mut Rounds<'_>) {
     let case = format!("{} sessions, 5 voters, leader killed", args.sessions);
     let mut samples: Vec<(System, Sample)> = Vec::new();
     cx.run(&case, &args.systems, |system| {
-        // A session that the new leader overlooks expires only after its timeout. One round waits for that.
+        // A session that the new leader overlooks expires only after its timeout. One round waits
+        // for that.
         let is_first = samples.iter().all(|(owner, _)| *owner != system);
         let watch_for = u32::from(is_first) * (sessions::TIMEOUT + 2 * TICK);
         let sample = measure(args, system, watch_for)?;
@@ -87,7 +89,8 @@ fn measure(args: &Args, system: System, watch_for: Duration) -> Result<Sample> {
     ])
 }
 
-/// The most resident memory that a server has had. The kernel's memory for its sockets comes on top.
+/// The most resident memory that a server has had. The kernel's memory for its sockets comes on
+/// top.
 fn peak_mb(server: &Server) -> Result<f64> {
     let pid = server.pid().context("the server is not running")?;
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
@@ -147,7 +150,8 @@ impl Crowd {
         Ok(sum)
     }
 
-    /// Makes every session read its node. Returns the seconds from `start` until 99 % and all have done so, and a write has succeeded.
+    /// Makes every session read its node. Returns the seconds from `start` until 99 % and all have
+    /// done so, and a write has succeeded.
     fn served_again(
         &mut self,
         args: &Args,

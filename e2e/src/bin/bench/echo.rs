@@ -1,5 +1,5 @@
-//! The limit of the network stack: three servers of one thread each that only read and write. They grant any session, and answer
-//! every request with as many zeros as the answer to a get has bytes.
+//! The limit of the network stack: three servers of one thread each that only read and write. They
+//! grant any session, and answer every request with as many zeros as the answer to a get has bytes.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::Ipv4Addr;

@@ -1,5 +1,5 @@
-//! Three etcd servers with default settings, and just enough gRPC to put and read keys. etcd's JSON gateway would be
-//! simpler, but it adds a hop to every request.
+//! Three etcd servers with default settings, and just enough gRPC to put and read keys. etcd's JSON
+//! gateway would be simpler, but it adds a hop to every request.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -65,8 +65,8 @@ impl Etcd {
         Ok(etcd)
     }
 
-    /// Measures linearizable reads, which are etcd's default. As for the other systems, one thread drives all connections. They are
-    /// spread over the members, and each has one read in flight.
+    /// Measures linearizable reads, which are etcd's default. As for the other systems, one thread
+    /// drives all connections. They are spread over the members, and each has one read in flight.
     pub(crate) fn measure_reads(
         &self,
         args: &Args,
@@ -229,7 +229,8 @@ impl Connection<TcpStream> {
 }
 
 impl<S: Read + Write> Connection<S> {
-    /// The first call adds its headers to the server's HPACK table. Later ones refer to them, as those of etcd's own client do.
+    /// The first call adds its headers to the server's HPACK table. Later ones refer to them, as
+    /// those of etcd's own client do.
     fn call(&mut self, message: &[u8]) {
         let (stream, calls) = (self.calls.stream, &mut self.calls);
         if stream == 1 {
@@ -325,7 +326,8 @@ fn field(tag: u8, bytes: &[u8]) -> Vec<u8> {
     [&[tag, bytes.len() as u8], bytes].concat()
 }
 
-/// A put that went to a dead leader fails only after seconds. An early retry shows etcd at its best.
+/// A put that went to a dead leader fails only after seconds. An early retry shows etcd at its
+/// best.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 const READ_BYTES: usize = 1024;
 const PUT: &str = "/etcdserverpb.KV/Put";

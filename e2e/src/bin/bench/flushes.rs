@@ -1,4 +1,5 @@
-//! The limit of the disk: writers that flush small records at once, each to a file of its own, as the servers' logs do.
+//! The limit of the disk: writers that flush small records at once, each to a file of its own, as
+//! the servers' logs do.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -48,8 +49,8 @@ pub(crate) fn measure(args: &Args, writers: usize) -> Result<Sample> {
         .collect())
 }
 
-/// Waits until the idle disk has not stalled for a while. A virtual machine may stop its disk while it hands freed memory back to
-/// its host, which would charge the end of one case to the next.
+/// Waits until the idle disk has not stalled for a while. A virtual machine may stop its disk while
+/// it hands freed memory back to its host, which would charge the end of one case to the next.
 pub(crate) fn wait_for_calm() -> Result<()> {
     let (file, begun) = (zeroed_file()?, Instant::now());
     let mut calm_since = begun;

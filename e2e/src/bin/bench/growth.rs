@@ -1,4 +1,5 @@
-//! Large trees, large ensembles and many sessions: a moderate load, and then a restart of all servers.
+//! Large trees, large ensembles and many sessions: a moderate load, and then a restart of all
+//! servers.
 
 use std::fs;
 use std::time::{Duration, SystemTime};
@@ -14,8 +15,8 @@ use crate::results::Sample;
 use crate::rounds::Rounds;
 use crate::{recovery, setup};
 
-/// Measures a large tree. `snapCount` is so low that even the slowest system should write snapshots meanwhile; a
-/// faster one writes more of them. The restart loads a snapshot and the log behind it.
+/// Measures a large tree. `snapCount` is so low that even the slowest system should write snapshots
+/// meanwhile; a faster one writes more of them. The restart loads a snapshot and the log behind it.
 pub(crate) fn large(args: &Args, system: System) -> Result<Sample> {
     let mut ensemble = setup::start(
         &setup::spec(args, system).setting("snapCount=20000"),
@@ -88,7 +89,8 @@ fn measure(args: &Args, size: Size) -> Result<Sample> {
     Ok(sample)
 }
 
-/// Waits until no server has written to a snapshot for a second. Otherwise a restart would replay the log that filled the tree.
+/// Waits until no server has written to a snapshot for a second. Otherwise a restart would replay
+/// the log that filled the tree.
 pub(crate) fn finish_snapshots(ensemble: &Ensemble) -> Result<()> {
     wait_for("the snapshots", 4 * MAX_WAIT, || {
         let recent = snapshots_since(ensemble, SystemTime::now() - Duration::from_secs(1))?;

@@ -1,7 +1,9 @@
-//! The loads of YCSB on a large tree, at full speed and at a fixed rate; linearizable reads; and a killed leader under load.
+//! The loads of YCSB on a large tree, at full speed and at a fixed rate; linearizable reads; and a
+//! killed leader under load.
 //!
-//! Each system's tree is filled once. Its servers are suspended outside their turns. So their snapshots and garbage collection never
-//! fall into another system's turn, and go on in their own next one, as under a load without pauses.
+//! Each system's tree is filled once. Its servers are suspended outside their turns. So their
+//! snapshots and garbage collection never fall into another system's turn, and go on in their own
+//! next one, as under a load without pauses.
 
 use std::fs::File;
 use std::time::{Duration, Instant, SystemTime};
@@ -38,7 +40,8 @@ pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     resting.passed()
 }
 
-/// Kills the leader under the fixed rate. It starts again after each round, and a Java ensemble then warms up again.
+/// Kills the leader under the fixed rate. It starts again after each round, and a Java ensemble
+/// then warms up again.
 pub(crate) fn outage(cx: &mut Rounds<'_>) -> Result<()> {
     let args = cx.args;
     let case = format!("{} nodes, {RATE} ops/s, leader killed", args.nodes);
@@ -83,14 +86,16 @@ impl Resting {
                 sample.push(("snapshots", snapshots as f64));
                 return Ok(sample);
             }
-            // Reads cause none, but our servers may take the snapshot for the filled tree up to a minute later.
+            // Reads cause none, but our servers may take the snapshot for the filled tree up to a
+            // minute later.
             say("  a snapshot of earlier writes has fallen into the reads: repeating them");
             growth::finish_snapshots(ensemble)?;
         };
         self.compare(cx, &case, measure, etcd.as_ref())
     }
 
-    /// Measures a case, if it is selected. If there is an etcd, its linearizable reads take turns with it.
+    /// Measures a case, if it is selected. If there is an etcd, its linearizable reads take turns
+    /// with it.
     fn compare(
         &mut self,
         cx: &mut Rounds<'_>,
@@ -112,7 +117,8 @@ impl Resting {
             }
             self.turn(system, |ensemble| {
                 if !warmed.contains(&system) {
-                    // Each load takes other paths through the code, and should not pay for a snapshot of the last one.
+                    // Each load takes other paths through the code, and should not pay for a
+                    // snapshot of the last one.
                     growth::finish_snapshots(ensemble)?;
                     if system.is_java() {
                         measure(ensemble, args.java_warm_up / 4)?;
@@ -125,7 +131,8 @@ impl Resting {
         Ok(())
     }
 
-    /// Starts the ensembles before the first case. Before each case, makes room on the disk and waits until that is calm.
+    /// Starts the ensembles before the first case. Before each case, makes room on the disk and
+    /// waits until that is calm.
     fn prepare(&mut self, args: &Args) -> Result<()> {
         for &system in &args.systems[self.0.len()..] {
             say(format!("filling the tree: {}", system.name()));
@@ -148,8 +155,9 @@ impl Resting {
         let found = self.0.iter_mut().find(|(owner, ..)| *owner == system);
         let (_, ensemble, since) = found.context("this system has no ensemble")?;
         ensemble.servers.iter().try_for_each(Server::resume)?;
-        // An unfinished snapshot shows only once it is written to again. After two thirds of a session's timeout, our members also
-        // need a new lease from their leader. Until then they close the connections of clients.
+        // An unfinished snapshot shows only once it is written to again. After two thirds of a
+        // session's timeout, our members also need a new lease from their leader. Until then they
+        // close the connections of clients.
         let is_long = since.elapsed() > Duration::from_secs(15);
         std::thread::sleep(Duration::from_millis(if is_long { 1000 } else { 100 }));
         let sample = ensemble.wait_serving().and_then(|()| measure(ensemble));
@@ -256,5 +264,6 @@ const RATE: u64 = 10_000;
 const SYNCED: Load = loads::load("sync and get, n60 d1", CONNECTIONS, 1, Mix::SyncedGet);
 /// Members must not give each other up while they are suspended.
 const NO_TIMEOUT: &str = "syncLimit=1000";
-/// A million nodes take less than a quarter of it. Java need not grow it, or wait for its pages, during a measurement.
+/// A million nodes take less than a quarter of it. Java need not grow it, or wait for its pages,
+/// during a measurement.
 const WHOLE_HEAP: [&str; 2] = ["-Xms2g", "-XX:+AlwaysPreTouch"];

@@ -1,4 +1,5 @@
-//! Long lists of children from a follower with default limits: do they arrive whole, and how long does another client wait?
+//! Long lists of children from a follower with default limits: do they arrive whole, and how long
+//! does another client wait?
 
 use std::time::{Duration, Instant};
 

@@ -15,13 +15,15 @@ use crate::results::Sample;
 use crate::rounds::Rounds;
 use crate::{echo, flushes, setup, speed};
 
-/// Measures the loads on all systems. They share one ensemble for each system, unless their nodes would pile up.
+/// Measures the loads on all systems. They share one ensemble for each system, unless their nodes
+/// would pile up.
 pub(crate) fn compare(cx: &mut Rounds<'_>, loads: &[Load]) -> Result<()> {
     let (args, keys) = (cx.args, mix::keys());
     let mut kept: Vec<(System, Ensemble)> = Vec::new();
     for load in loads {
         let mut warmed = Vec::new();
-        // The bare disk and the echo server are not slowed, so they bound nothing under other conditions.
+        // The bare disk and the echo server are not slowed, so they bound nothing under other
+        // conditions.
         let limit = limit(load).filter(|_| args.conditions == Conditions::LOOPBACK);
         let systems = [&args.systems, limit.as_slice()].concat();
         cx.run(load.name, &systems, |system| {
@@ -96,7 +98,8 @@ pub(crate) fn warm_up_java(args: &Args, system: System, ensemble: &Ensemble) -> 
     Ok(())
 }
 
-/// Runs a load once. The CPU times of the servers, the leader and the client show which of them limits it.
+/// Runs a load once. The CPU times of the servers, the leader and the client show which of them
+/// limits it.
 pub(crate) fn measure(
     args: &Args,
     ensemble: &Ensemble,
@@ -167,7 +170,8 @@ pub(crate) const OWN: [Load; 10] = [
     load("create, n60 d20", 60, 20, Mix::Create),
 ];
 
-/// RaftKeeper's charts end at 1,000 client threads. keeper-bench's example has 20 threads on two sessions.
+/// RaftKeeper's charts end at 1,000 client threads. keeper-bench's example has 20 threads on two
+/// sessions.
 pub(crate) const PUBLISHED: [Load; 3] = [
     load("RaftKeeper mix, n1000 d1", 1000, 1, Mix::RaftKeeper),
     load("keeper-bench mix, n2 d10", 2, 10, Mix::KeeperBench),

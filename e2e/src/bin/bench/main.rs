@@ -1,5 +1,6 @@
-//! Compares our server with Apache ZooKeeper, another build of ours, and etcd. Without `--servers`, all servers and the load run on
-//! this machine, and the systems take turns. Prints Markdown; progress goes to standard error.
+//! Compares our server with Apache ZooKeeper, another build of ours, and etcd. Without `--servers`,
+//! all servers and the load run on this machine, and the systems take turns. Prints Markdown;
+//! progress goes to standard error.
 
 mod args;
 mod results;

@@ -1,7 +1,9 @@
-//! Memory for each node, session and watch: the growth of the servers, divided by the number of things added.
+//! Memory for each node, session and watch: the growth of the servers, divided by the number of
+//! things added.
 //!
-//! A node counts once on each server. A session counts once, with its cost on all three. Java's resident memory
-//! mostly shows the size of its heap, so its live heap is measured too, if `jcmd` is installed.
+//! A node counts once on each server. A session counts once, with its cost on all three. Java's
+//! resident memory mostly shows the size of its heap, so its live heap is measured too, if `jcmd`
+//! is installed.
 
 use std::process::Command;
 use std::time::Duration;
@@ -75,7 +77,8 @@ pub(crate) fn measure(args: &Args, system: System) -> Result<Sample> {
     Ok(values(0).chain(values(1)).collect())
 }
 
-/// Both kinds of server keep their last 500 transactions in memory. Those that filled the tree hold a third of its data again.
+/// Both kinds of server keep their last 500 transactions in memory. Those that filled the tree hold
+/// a third of its data again.
 fn push_out_transactions(ensemble: &Ensemble) -> Result<()> {
     let mut client = setup::connect(ensemble.servers[0].address())?;
     let writes: Vec<_> = (0..600).map(|_| Request::set("/bench", b"", -1)).collect();
@@ -83,8 +86,8 @@ fn push_out_transactions(ensemble: &Ensemble) -> Result<()> {
     Ok(())
 }
 
-/// Resident memory and live heap of all servers in bytes, after a pause in which they finish their work. Our allocator gives free
-/// memory back within ten seconds.
+/// Resident memory and live heap of all servers in bytes, after a pause in which they finish their
+/// work. Our allocator gives free memory back within ten seconds.
 fn used(ensemble: &Ensemble) -> Result<[Option<f64>; 2]> {
     std::thread::sleep(Duration::from_secs(12));
     let heap = ensemble.servers.iter().map(live_heap).sum();

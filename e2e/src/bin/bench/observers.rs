@@ -1,7 +1,9 @@
-//! What observers cost the leader for a write, in CPU time and bytes: if they learn from it, and behind observer masters.
+//! What observers cost the leader for a write, in CPU time and bytes: if they learn from it, and
+//! behind observer masters.
 //!
-//! A write costs less in a larger batch, and more servers on the same cores change the batches. So one client of the leader sends
-//! batches of a fixed size at a fixed pace, which two cores carry with a hundred observers.
+//! A write costs less in a larger batch, and more servers on the same cores change the batches. So
+//! one client of the leader sends batches of a fixed size at a fixed pace, which two cores carry
+//! with a hundred observers.
 
 use std::fs;
 use std::process::Command;
@@ -82,7 +84,8 @@ fn measure(spec: &Spec, batch: usize, time: Duration) -> Result<Sample> {
     ])
 }
 
-/// The time for which the living threads have run. The process's own count has steps of 10 ms, too coarse for so few writes.
+/// The time for which the living threads have run. The process's own count has steps of 10 ms, too
+/// coarse for so few writes.
 fn cpu_us(pid: u32) -> Result<f64> {
     let mut nanoseconds = 0.0;
     for thread in fs::read_dir(format!("/proc/{pid}/task"))? {

@@ -1,4 +1,5 @@
-//! Draws the first metric of each case as bars. Each case has its own linear scale, which begins at zero.
+//! Draws the first metric of each case as bars. Each case has its own linear scale, which begins at
+//! zero.
 
 use crate::args::System;
 use crate::results::{Figure, Results, distinct, number};

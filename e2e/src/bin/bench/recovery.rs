@@ -1,4 +1,5 @@
-//! The time until clients are served again after servers were killed. A missed deadline is a result, not an error.
+//! The time until clients are served again after servers were killed. A missed deadline is a
+//! result, not an error.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -18,7 +19,8 @@ use crate::results::{NEVER, Sample};
 use crate::rounds::Rounds;
 use crate::{loads, setup};
 
-/// Measures one client's writes through a follower, and its next write after `kill -9` of the leader.
+/// Measures one client's writes through a follower, and its next write after `kill -9` of the
+/// leader.
 pub(crate) fn failover(cx: &mut Rounds<'_>) {
     let args = cx.args;
     let mut systems = args.systems.clone();
@@ -51,8 +53,9 @@ pub(crate) fn restart(args: &Args, ensemble: &mut Ensemble) -> Result<Sample> {
     )])
 }
 
-/// Restarts all servers under many clients, as in apache/dubbo issue 12189. A client is back when its watches are
-/// confirmed. The servers get the watches only after the restart, since they would lose them anyway.
+/// Restarts all servers under many clients, as in apache/dubbo issue 12189. A client is back when
+/// its watches are confirmed. The servers get the watches only after the restart, since they would
+/// lose them anyway.
 pub(crate) fn storm(args: &Args, system: System, clients: usize) -> Result<Sample> {
     let mut ensemble = setup::start(&setup::spec(args, system), STORM_NODES)?;
     let mut storm = Storm::start(&ensemble.addresses(), clients)?;
@@ -121,7 +124,8 @@ fn write_and_kill(
     ])
 }
 
-/// Seconds from `start` until `done` is true, or [`NEVER`]. Pauses grow with the time, so that asking is no load.
+/// Seconds from `start` until `done` is true, or [`NEVER`]. Pauses grow with the time, so that
+/// asking is no load.
 pub(crate) fn seconds_until(args: &Args, start: Instant, mut done: impl FnMut() -> bool) -> f64 {
     while start.elapsed().as_secs() < args.deadline {
         if done() {

@@ -1,4 +1,5 @@
-//! Loads on servers that somebody else has started, usually on other hosts. Nothing outside `/bench` is touched.
+//! Loads on servers that somebody else has started, usually on other hosts. Nothing outside
+//! `/bench` is touched.
 
 use std::net::SocketAddr;
 

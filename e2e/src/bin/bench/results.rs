@@ -48,7 +48,8 @@ impl Results {
         }
     }
 
-    /// A table with a column for each metric. A case has a row for each system, and then the ratios.
+    /// A table with a column for each metric. A case has a row for each system, and then the
+    /// ratios.
     pub(crate) fn markdown(&self, part: Part) -> String {
         let figures = || self.figures.iter().filter(|figure| figure.part == part);
         let metrics = distinct(figures().map(|figure| figure.metric));
@@ -88,7 +89,8 @@ impl Results {
         text
     }
 
-    /// True if Apache's other release is faster, by the case's first metric. That is a rate, or else a cost such as a time.
+    /// True if Apache's other release is faster, by the case's first metric. That is a rate, or
+    /// else a cost such as a time.
     fn is_beaten(&self, case: &str, system: System) -> bool {
         let first = |system| {
             let mut all = self.figures.iter();

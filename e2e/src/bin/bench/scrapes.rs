@@ -1,7 +1,8 @@
 //! The cost of metrics for Prometheus.
 //!
-//! Two runs of a load differ by far more than scrapes cost. So this scrapes in random slices of one long run, and compares them with
-//! the other slices. Their difference is the number of replies that one scrape of all servers costs.
+//! Two runs of a load differ by far more than scrapes cost. So this scrapes in random slices of one
+//! long run, and compares them with the other slices. Their difference is the number of replies
+//! that one scrape of all servers costs.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -1,5 +1,6 @@
-//! One process of the part `crowd`: thousands of sessions in one thread, each with an ephemeral node and a watch on it. They ping, time
-//! out and reconnect by the rules of Apache's Java client. The parent asks in lines on standard input, and gets [`Counts`] for each.
+//! One process of the part `crowd`: thousands of sessions in one thread, each with an ephemeral
+//! node and a watch on it. They ping, time out and reconnect by the rules of Apache's Java client.
+//! The parent asks in lines on standard input, and gets [`Counts`] for each.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -128,7 +129,8 @@ struct Session {
 
 impl Session {
     fn new(number: usize, servers: &[SocketAddr]) -> Self {
-        // The members listen on all loopback addresses. With only one, the kernel would search long for each free source port.
+        // The members listen on all loopback addresses. With only one, the kernel would search long
+        // for each free source port.
         let host = Ipv4Addr::new(127, 0, 0, 1 + (number % 16) as u8);
         let mut members: Vec<SocketAddr> =
             servers.iter().map(|it| (host, it.port()).into()).collect();

@@ -27,7 +27,8 @@ pub(crate) fn of(measured: &Measured) -> Sample {
     sample
 }
 
-/// A stall delays only the requests in flight. They can be too few for p99.9, so only the maximum is sure to show it.
+/// A stall delays only the requests in flight. They can be too few for p99.9, so only the maximum
+/// is sure to show it.
 pub(crate) fn quantiles(latency: &Histogram) -> [(&'static str, f64); 4] {
     [
         ("p50 ms", 0.5),

@@ -1,4 +1,5 @@
-//! The slowest requests of ensembles with five servers, beside those of three, and beside as many writers on the bare disk.
+//! The slowest requests of ensembles with five servers, beside those of three, and beside as many
+//! writers on the bare disk.
 
 use anyhow::Result;
 

@@ -1,4 +1,5 @@
-//! A very large tree with the default settings: its writes against those of a small one, and the restart of one member.
+//! A very large tree with the default settings: its writes against those of a small one, and the
+//! restart of one member.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,7 +20,8 @@ use crate::results::Sample;
 use crate::rounds::Rounds;
 use crate::{flushes, growth, loads, recovery, setup};
 
-/// Fills the large tree once for all rounds. Leaves out Apache's servers, whose heap is too small for it.
+/// Fills the large tree once for all rounds. Leaves out Apache's servers, whose heap is too small
+/// for it.
 pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     let args = cx.args;
     let (few, many) = (args.nodes.div_ceil(100), 10 * args.nodes);
@@ -50,8 +52,9 @@ pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Restarts a member at the worst moment of a full load: just before it has finished a snapshot, when the log behind the last one is
-/// longest. That log takes minutes to write, so all rounds replay the same.
+/// Restarts a member at the worst moment of a full load: just before it has finished a snapshot,
+/// when the log behind the last one is longest. That log takes minutes to write, so all rounds
+/// replay the same.
 pub(crate) fn longest_log(cx: &mut Rounds<'_>) -> Result<()> {
     let (args, nodes) = (cx.args, 10 * cx.args.nodes);
     let case = format!("{nodes} nodes, the longest log of {}", WRITES.name);
@@ -68,7 +71,8 @@ pub(crate) fn longest_log(cx: &mut Rounds<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Stops a follower as Kubernetes would, right after a full load, and starts it again. Then adds an observer while clients write.
+/// Stops a follower as Kubernetes would, right after a full load, and starts it again. Then adds an
+/// observer while clients write.
 pub(crate) fn catch_up(cx: &mut Rounds<'_>) -> Result<()> {
     let (args, nodes) = (cx.args, 10 * cx.args.nodes);
     for &system in args.systems.iter().filter(|system| !system.is_java()) {
@@ -83,7 +87,8 @@ pub(crate) fn catch_up(cx: &mut Rounds<'_>) -> Result<()> {
             ensemble.server(follower).terminate(MAX_WAIT)?;
             let stop = begin.elapsed().as_secs_f64();
             let start = start_member(ensemble.server(follower))?;
-            // The voters share the cores and the disk with the observer, as they would nowhere else.
+            // The voters share the cores and the disk with the observer, as they would nowhere
+            // else.
             growth::finish_snapshots(&ensemble)?;
             let join = join_under_writes(&mut observer, &ensemble, nodes)?;
             Ok(vec![
@@ -125,7 +130,8 @@ fn join_under_writes(observer: &mut Server, voters: &Ensemble, nodes: usize) -> 
     writes.and(seconds)
 }
 
-/// Starts an ensemble with the default settings, whose members have a snapshot of the whole tree and hardly any log behind it.
+/// Starts an ensemble with the default settings, whose members have a snapshot of the whole tree
+/// and hardly any log behind it.
 fn start_from_snapshots(args: &Args, system: System, nodes: usize) -> Result<Ensemble> {
     let mut ensemble = Ensemble::prepare(&setup::spec(args, system))?;
     for server in &ensemble.servers {
@@ -154,7 +160,8 @@ fn start_from_snapshots(args: &Args, system: System, nodes: usize) -> Result<Ens
     Ok(ensemble)
 }
 
-/// Writes until every member has finished another snapshot. Returns the last of them, and the zxid of its previous snapshot.
+/// Writes until every member has finished another snapshot. Returns the last of them, and the zxid
+/// of its previous snapshot.
 fn write_until_snapshots(ensemble: &Ensemble, nodes: usize) -> Result<(u32, u64)> {
     let (paths, addresses) = (setup::spread(nodes), ensemble.addresses());
     let mut waiting = Vec::new();
@@ -292,8 +299,8 @@ fn start_member(server: &mut Server) -> Result<f64> {
     Ok(seconds)
 }
 
-/// Keeps only so many of the newest snapshots, and their log. A purge keeps three, and three servers share this disk.
-/// Returns the number of removed snapshots.
+/// Keeps only so many of the newest snapshots, and their log. A purge keeps three, and three
+/// servers share this disk. Returns the number of removed snapshots.
 pub(crate) fn remove_old_files(data_dir: &Path, kept: usize) -> Result<usize> {
     let snapshots = files(data_dir, "snapshot.")?;
     let (older, newer) = snapshots.split_at(snapshots.len().saturating_sub(kept));
@@ -320,7 +327,8 @@ fn files(data_dir: &Path, prefix: &str) -> Result<Vec<(u64, PathBuf)>> {
     Ok(files)
 }
 
-/// More than twice the transactions that fill ten million nodes, so that no snapshot slows that down.
+/// More than twice the transactions that fill ten million nodes, so that no snapshot slows that
+/// down.
 const SNAP_COUNT: usize = 50_000;
 /// A small tree takes many snapshots in this time.
 const SMALL_SECONDS: u64 = 15;

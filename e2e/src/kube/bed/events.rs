@@ -1,4 +1,5 @@
-//! Reads and judges the output of one of the bed's programs. `e2e/bed/README.md` describes the events.
+//! Reads and judges the output of one of the bed's programs. `e2e/bed/README.md` describes the
+//! events.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -43,7 +44,8 @@ impl Log {
         self.0.iter().all(|events| last_success(events) >= time)
     }
 
-    /// The figures of an interval. A client that has got nothing done since its end has waited until `now`.
+    /// The figures of an interval. A client that has got nothing done since its end has waited
+    /// until `now`.
     pub(super) fn judge(&self, interval: &Range<u64>, now: u64) -> Figures {
         let judge = |events: &Vec<_>| judge(events, interval, now);
         self.0.iter().map(judge).sum()
@@ -107,8 +109,8 @@ fn judge(events: &[(u64, Event)], interval: &Range<u64>, now: u64) -> Figures {
     figures
 }
 
-/// A watch is lost if this many reports show a change that it has not announced. One report proves nothing, because
-/// libraries deliver watches on another thread.
+/// A watch is lost if this many reports show a change that it has not announced. One report proves
+/// nothing, because libraries deliver watches on another thread.
 const REPORTS_UNHEARD: usize = 3;
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
-//! A bed of real clients next to an ensemble: the programs of `e2e/bed`, in one pod for each library and address.
+//! A bed of real clients next to an ensemble: the programs of `e2e/bed`, in one pod for each
+//! library and address.
 //!
-//! The bed only measures. Each test decides which figures are good enough. Times come from the wall clock, so the
-//! clocks of the cluster and of this machine must agree.
+//! The bed only measures. Each test decides which figures are good enough. Times come from the wall
+//! clock, so the clocks of the cluster and of this machine must agree.
 
 mod events;
 mod output;
@@ -42,7 +43,8 @@ pub struct Group {
 pub struct Plan {
     /// The clients.
     pub groups: Vec<Group>,
-    /// True if the clients use TLS, with the ensemble's Secret for clients. That leaves out the C library.
+    /// True if the clients use TLS, with the ensemble's Secret for clients. That leaves out the C
+    /// library.
     pub tls: bool,
     /// The node for the pods. Tests that break or drain a node put the bed on another one.
     pub node: Option<String>,
@@ -102,7 +104,8 @@ impl<'a> Bed<'a> {
         Ok(bed)
     }
 
-    /// The figures from `from` until a few seconds from now, which is long enough to notice a lost watch.
+    /// The figures from `from` until a few seconds from now, which is long enough to notice a lost
+    /// watch.
     pub fn since(&self, from: SystemTime) -> Result<Table> {
         self.between(from, SystemTime::now() + NOTICE)
     }
@@ -120,14 +123,15 @@ impl<'a> Bed<'a> {
         Ok(Table { rows, to })
     }
 
-    /// Waits until every client is at work, and returns the figures since the start. They are the only complete ones,
-    /// because a client learns of its session's end when it is back.
+    /// Waits until every client is at work, and returns the figures since the start. They are the
+    /// only complete ones, because a client learns of its session's end when it is back.
     pub fn all_along(&self) -> Result<Table> {
         self.wait_at_work()?;
         self.between(self.started, SystemTime::now())
     }
 
-    /// Ends the clients, and waits until their ephemeral nodes are gone. From then on, the members' trees can be compared.
+    /// Ends the clients, and waits until their ephemeral nodes are gone. From then on, the members'
+    /// trees can be compared.
     pub fn finish(self) -> Result<()> {
         let namespace = self.ensemble.namespace;
         namespace.kubectl(&["delete", "pods", &self.selector(), "--grace-period=1"])?;
@@ -233,10 +237,12 @@ impl Program {
         let mut manifest: Value = serde_yaml::from_str(&pod(&self.pod, image, &command))?;
         manifest["metadata"]["labels"]["bed"] = ensemble.into();
         let spec = &mut manifest["spec"];
-        // The C library resolves all its hosts for every request. This makes each of them one query instead of eight.
+        // The C library resolves all its hosts for every request. This makes each of them one query
+        // instead of eight.
         spec["dnsConfig"] =
             json!({"options": [{"name": "ndots", "value": "2"}, {"name": "no-aaaa"}]});
-        // A pod without a request gets only the processor time that is left over, and would measure that.
+        // A pod without a request gets only the processor time that is left over, and would measure
+        // that.
         let cpu = format!("{}m", (3 * self.group.clients).max(30));
         spec["containers"][0]["resources"] = json!({"requests": {"cpu": cpu}});
         if let Some(node) = &plan.node {

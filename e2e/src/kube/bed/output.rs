@@ -1,4 +1,5 @@
-//! What the bed's pods have printed. A busy kubelet needs minutes to send all of it, so each read asks only for the end.
+//! What the bed's pods have printed. A busy kubelet needs minutes to send all of it, so each read
+//! asks only for the end.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -15,7 +16,8 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Adds the new lines, and returns all. `logs` runs `kubectl logs` with the given options. Each line begins with its pod.
+    /// Adds the new lines, and returns all. `logs` runs `kubectl logs` with the given options. Each
+    /// line begins with its pod.
     pub(super) fn read(
         &mut self,
         now: Timestamp,
@@ -25,7 +27,8 @@ impl Output {
         let new = logs(&["--prefix", "--timestamps", "--tail=-1", &since])?;
         let parse = |line| split_off_time(line).with_context(|| format!("no time in {line:?}"));
         let new: Vec<_> = new.lines().map(parse).collect::<Result<_>>()?;
-        // The kubelet sends only the newest file of a log. Without the overlap, lines after it may be missing, too.
+        // The kubelet sends only the newest file of a log. Without the overlap, lines after it may
+        // be missing, too.
         let arrived: HashSet<_> = new.iter().collect();
         for old in self
             .lines

@@ -69,7 +69,8 @@ pub struct Figures {
     pub watches_lost: usize,
     /// Connections after a client's first.
     pub reconnects: usize,
-    /// The longest time from the first attempt at an operation to its success. Zero if all took less than 50 ms.
+    /// The longest time from the first attempt at an operation to its success. Zero if all took
+    /// less than 50 ms.
     pub longest_wait: Duration,
 }
 

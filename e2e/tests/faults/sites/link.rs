@@ -129,7 +129,8 @@ fn scrape(stack: &Stack, name: &str, side: &Side) -> Result<()> {
 }
 
 const ALERT: &str = "ZooKeeperSiteBehind";
-/// Prints the state in which it can read, whenever that is the next one. It fails if it has lost its session.
+/// Prints the state in which it can read, whenever that is the next one. It fails if it has lost
+/// its session.
 const READER: &str = r#"
 import sys, time
 from kazoo.client import KazooClient

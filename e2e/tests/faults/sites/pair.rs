@@ -1,6 +1,8 @@
-//! A home and its site, each run by `zookeeper-operator local`, with the distance of two regions between them.
+//! A home and its site, each run by `zookeeper-operator local`, with the distance of two regions
+//! between them.
 //!
-//! The site calls a relay, which stands for NAT and for a load balancer that drops idle connections.
+//! The site calls a relay, which stands for NAT and for a load balancer that drops idle
+//! connections.
 
 use std::fs;
 use std::net::SocketAddr;

@@ -1,4 +1,5 @@
-//! Runs the release's programs for arm64 under qemu. That needs a whole release in `ZK_RELEASE`, as `.ci/long` makes one.
+//! Runs the release's programs for arm64 under qemu. That needs a whole release in `ZK_RELEASE`, as
+//! `.ci/long` makes one.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -75,12 +76,14 @@ fn provide() -> Result<()> {
     tools::need("qemu-aarch64-static", "qemu-user-static")
 }
 
-/// The programs start each other, so the kernel has to call qemu. From Linux 6.7 on, it can do that for one namespace of users.
+/// The programs start each other, so the kernel has to call qemu. From Linux 6.7 on, it can do that
+/// for one namespace of users.
 const EMULATE: &str = "mount -t binfmt_misc none /proc/sys/fs/binfmt_misc
 cat /usr/lib/binfmt.d/qemu-aarch64.conf > /proc/sys/fs/binfmt_misc/register
 exec bash";
 
-/// Makes the members' programs, and prints the size of a page as a program sees it under each setting of qemu.
+/// Makes the members' programs, and prints the size of a page as a program sees it under each
+/// setting of qemu.
 const MEMBERS: &str = r#"tar -xOzf zookeeper-operator-VERSION-linux-x86_64.tar.gz --wildcards '*/bin/zookeeper-node' > x86
 mkdir image
 skopeo --insecure-policy --override-arch arm64 copy --quiet oci-archive:zookeeper-node-VERSION-official.oci.tar dir:image

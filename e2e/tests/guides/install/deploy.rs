@@ -60,12 +60,14 @@ fn on_the_cluster_it_asks_first_and_can_be_repeated() -> Result<()> {
     finish(stage, terminal)
 }
 
-/// A cluster without the operator, a registry, and a terminal in which `./deploy` takes the test's namespace.
+/// A cluster without the operator, a registry, and a terminal in which `./deploy` takes the test's
+/// namespace.
 fn prepare(name: &str, access: Access) -> Result<(Stage, Terminal)> {
     needs::cluster(&[Capability::ReachHost])?;
     needs::helm()?;
     let (stage, mut terminal) = Stage::set_in(name, Network::Cluster)?;
-    // The cluster's network has no way out, so the programs are built beforehand: those of `e2e/cluster/images`.
+    // The cluster's network has no way out, so the programs are built beforehand: those of
+    // `e2e/cluster/images`.
     let mut build = Command::new(format!("{REPOSITORY}/.ci/static"));
     build.args("images zookeeper-node zookeeper-operator zke load instructions".split(' '));
     terminal.shell(&format!(
@@ -129,7 +131,8 @@ const WRONG_FILES: &str = r#"echo 'replicas: 1' > values.yaml
 kubectl create configmap other --dry-run=client -o yaml > other.yaml
 sed 's/^  name: demo/&\n  namespace: far/' "$REPOSITORY/examples/demo.yaml" > far.yaml"#;
 
-/// The question comes after the manifest is read, so the switch falls between that and the last step.
+/// The question comes after the manifest is read, so the switch falls between that and the last
+/// step.
 const SWITCH_NAMESPACE: &str = r#"kubectl config view --flatten > switched.yaml
 (
   export KUBECONFIG=$PWD/switched.yaml

@@ -1,4 +1,5 @@
-//! A StatefulSet of Apache's servers changes only its image, to ours and back, under load. No operator takes part.
+//! A StatefulSet of Apache's servers changes only its image, to ours and back, under load. No
+//! operator takes part.
 
 use std::fs;
 use std::process::Command;

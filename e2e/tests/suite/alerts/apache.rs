@@ -1,5 +1,6 @@
-//! Runs the queries that tools for Apache's server make: the Grafana dashboard 10465, Grafana's own library, and the alert rules in
-//! Apache's manual and of others. Their files are not in this repository. The queries are put together from their names and forms.
+//! Runs the queries that tools for Apache's server make: the Grafana dashboard 10465, Grafana's own
+//! library, and the alert rules in Apache's manual and of others. Their files are not in this
+//! repository. The queries are put together from their names and forms.
 
 use anyhow::{Result, ensure};
 use e2e::report::say;
@@ -25,7 +26,8 @@ const EXPORTED: &str = "ack_latency_sum approximate_data_size avg_latency bytes_
     startup_txns_loaded_count startup_txns_loaded_sum sync_processor_batch_size_sum synced_non_voting_followers \
     synced_observers up updatelatency_sum uptime watch_count write_per_namespace_sum znode_count";
 
-/// All other forms, each with its names. The dashboard puts its selector in the place of `{}`. An alert is without its threshold.
+/// All other forms, each with its names. The dashboard puts its selector in the place of `{}`. An
+/// alert is without its threshold.
 const FORMS: [(&str, &str); 9] = [
     (
         "rate(NAME{}[5m])",

@@ -1,8 +1,9 @@
-//! Tests the chart's rules, unchanged, with a real Prometheus and Alertmanager on ensembles that `zookeeper-operator local`
-//! runs. A page is a call of Alertmanager's webhook.
+//! Tests the chart's rules, unchanged, with a real Prometheus and Alertmanager on ensembles that
+//! `zookeeper-operator local` runs. A page is a call of Alertmanager's webhook.
 //!
-//! Each story is played twice, with and without the operator's metrics. An alert that still fires would hide the next one,
-//! so there are four ensembles. Two of them lose their quorum while the others change, because that alert takes a minute.
+//! Each story is played twice, with and without the operator's metrics. An alert that still fires
+//! would hide the next one, so there are four ensembles. Two of them lose their quorum while the
+//! others change, because that alert takes a minute.
 
 mod apache;
 mod queries;
@@ -67,7 +68,8 @@ fn failures_page_once_and_planned_changes_never() -> Result<()> {
     stack.passed()
 }
 
-/// Scales and restarts the ensembles. For `local`, an upgrade is the same as a change of the configuration.
+/// Scales and restarts the ensembles. For `local`, an upgrade is the same as a change of the
+/// configuration.
 fn change_as_planned(stack: &Stack, stories: &mut [Story; 2]) -> Result<()> {
     let config = BTreeMap::from([("snapCount".to_owned(), 1000)]);
     for (voters, config) in [(5, BTreeMap::new()), (3, BTreeMap::new()), (3, config)] {
@@ -136,7 +138,8 @@ fn kill_leaders(stack: &Stack, stories: &mut [Story; 2]) -> Result<()> {
     stack.wait_data(&report)
 }
 
-/// Waits for the pages on the lost quorums, resumes the members, and waits until the alerts are resolved.
+/// Waits for the pages on the lost quorums, resumes the members, and waits until the alerts are
+/// resolved.
 fn repair(stack: &Stack, stories: &[Story; 2], stopped: &[[u32; 2]; 2]) -> Result<()> {
     for (story, ids) in stories.iter().zip(stopped) {
         let page = stack.wait_page(story.name, NO_LEADER, "firing")?;
@@ -201,7 +204,8 @@ impl Story {
         stack.set_targets(self.name, &targets)
     }
 
-    /// Waits until Prometheus has the metrics of all members, and of the operator if it is a target.
+    /// Waits until Prometheus has the metrics of all members, and of the operator if it is a
+    /// target.
     fn wait_scraped(&self, stack: &Stack) -> Result<()> {
         let of = format!("{{ensemble='{}'}}", self.name);
         let members = self.status.members.len();
@@ -245,8 +249,8 @@ impl Story {
         })
     }
 
-    /// Suspends a follower and then the leader, so that no election fits in between. Returns their ids. Killed members would
-    /// be started again.
+    /// Suspends a follower and then the leader, so that no election fits in between. Returns their
+    /// ids. Killed members would be started again.
     fn break_quorum(&self) -> Result<[u32; 2]> {
         let leader = self.leader()?.0;
         let ids = [leader % 3 + 1, leader];

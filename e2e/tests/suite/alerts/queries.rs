@@ -1,5 +1,6 @@
-//! Runs the queries of the rules, the dashboards and the runbooks. Each must give data, and so must each selector in it:
-//! an alert is silent if a name in it is wrong, and `or` hides that in other queries.
+//! Runs the queries of the rules, the dashboards and the runbooks. Each must give data, and so must
+//! each selector in it: an alert is silent if a name in it is wrong, and `or` hides that in other
+//! queries.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,7 +11,8 @@ use serde_json::Value;
 
 use e2e::prometheus::{Stack, chart, items};
 
-/// Parts of selectors that nothing in this test matches, each with a replacement that must have data, and the reason.
+/// Parts of selectors that nothing in this test matches, each with a replacement that must have
+/// data, and the reason.
 const STAND_INS: [(&str, &str, &str); 17] = [
     (
         r#"zookeeper_operator_site_healthy{side="site"}"#,

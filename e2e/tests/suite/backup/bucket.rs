@@ -160,7 +160,8 @@ fn a_copy_takes_a_living_backup_only_by_force_and_the_loser_is_told_how_to_get_i
     original.passed()
 }
 
-/// Ships several epochs, with a second snapshot in the middle. Returns a zxid before that with its tree, and the last tree.
+/// Ships several epochs, with a second snapshot in the middle. Returns a zxid before that with its
+/// tree, and the last tree.
 fn fill(s3: &S3) -> Result<(i64, Tree, Tree)> {
     let mut ensemble = Ensemble::start(&voters(Kind::Ours, 3))?;
     let (live, url) = (
@@ -214,7 +215,8 @@ fn harms(intact: &[u8]) -> Vec<(String, Option<Vec<u8>>)> {
     all
 }
 
-/// Seeds a directory, which must get this tree. If that is refused, it must get no data, and the message is returned.
+/// Seeds a directory, which must get this tree. If that is refused, it must get no data, and the
+/// message is returned.
 fn seed(backup: &Zke, wanted: &Tree) -> Result<Option<String>> {
     let dir = TempDir::new()?;
     let into = dir.path().to_string_lossy();

@@ -1,4 +1,5 @@
-//! Backup, expiry and restore on four stores, and on buckets as companies have them. These run only at long depth.
+//! Backup, expiry and restore on four stores, and on buckets as companies have them. These run only
+//! at long depth.
 
 use std::fs;
 use std::time::{Duration, Instant};

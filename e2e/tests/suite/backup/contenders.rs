@@ -1,7 +1,9 @@
-//! Locks of kazoo and Curator, each with a holder and a waiter that run on whatever happens to the servers.
+//! Locks of kazoo and Curator, each with a holder and a waiter that run on whatever happens to the
+//! servers.
 //!
-//! The programs in `e2e/locks` read `NAME connect ADDRESS` and `NAME acquire PATH`, and print `NAME EVENT UNIX_MS`. A holder is as bold as
-//! an application may be: it repeats `holds` until its session is `lost`, except while it has had no answer for a whole timeout.
+//! The programs in `e2e/locks` read `NAME connect ADDRESS` and `NAME acquire PATH`, and print
+//! `NAME EVENT UNIX_MS`. A holder is as bold as an application may be: it repeats `holds` until its
+//! session is `lost`, except while it has had no answer for a whole timeout.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -60,7 +62,8 @@ impl<'a> Locks<'a> {
         self.service.set(Way::Hangs);
     }
 
-    /// Takes all locks, and then cuts the far holders off. `back_up` sees all sessions, but only the far locks.
+    /// Takes all locks, and then cuts the far holders off. `back_up` sees all sessions, but only
+    /// the far locks.
     pub(super) fn take_around<T>(
         &self,
         server: SocketAddr,
@@ -115,7 +118,8 @@ impl<'a> Locks<'a> {
         Ok(())
     }
 
-    /// Waits until the waiters have these locks, and the holders know of their loss. Fails if their times overlap.
+    /// Waits until the waiters have these locks, and the holders know of their loss. Fails if their
+    /// times overlap.
     pub(super) fn check_passed_on(&self, locks: &[&str]) -> Result<()> {
         let mut handed = Vec::new();
         for library in self.libraries {

@@ -41,7 +41,8 @@ impl Front {
         })
     }
 
-    /// fake-gcs-server reads, lists and deletes by the XML API, but writes only by the JSON API. This translates a put.
+    /// fake-gcs-server reads, lists and deletes by the XML API, but writes only by the JSON API.
+    /// This translates a put.
     pub(super) fn xml_puts(to: SocketAddr) -> Result<Self> {
         Self::start(move |caller| {
             let (mut request, mut server) = (BufReader::new(&caller), TcpStream::connect(to)?);

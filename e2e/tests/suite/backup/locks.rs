@@ -1,4 +1,5 @@
-//! No restore or recovery gives a lock two holders, although all clients run on. The cases mostly wait, so they run at the same time.
+//! No restore or recovery gives a lock two holders, although all clients run on. The cases mostly
+//! wait, so they run at the same time.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -116,7 +117,8 @@ fn admin_server(locks: &Locks<'_>) -> Result<()> {
     let (_, snapshot) =
         locks.take_around(ensemble.server(2).address(), || admin::download(port))?;
     let answer = admin::upload(port, &snapshot)?;
-    // The waiters queue again in new sessions, so the last comparison may find their nodes in its way.
+    // The waiters queue again in new sessions, so the last comparison may find their nodes in its
+    // way.
     ensure!(
         ["HTTP/1.0 200", "HTTP/1.0 409"]
             .iter()

@@ -135,7 +135,8 @@ fn check_point(backup: &Zke, record: &[Witness], zxid: i64, kind: Kind) -> Resul
     new.passed()
 }
 
-/// The subtree with the fixes of docs/reference/backup.md: no ephemeral nodes, and numbers above all that the client has seen since.
+/// The subtree with the fixes of docs/reference/backup.md: no ephemeral nodes, and numbers above
+/// all that the client has seen since.
 fn after_seed(witness: &Witness, zxid: i64, start: Zxid) -> Tree {
     let mut tree = witness.at(zxid).clone();
     tree.retain(|_, node| node.stat.ephemeral_owner == 0);

@@ -1,4 +1,5 @@
-//! The backup and the data directory of an earlier release are restored whole, and that backup goes on.
+//! The backup and the data directory of an earlier release are restored whole, and that backup goes
+//! on.
 
 use anyhow::{Context, Result, ensure};
 use e2e::needs;

@@ -1,4 +1,5 @@
-//! MinIO, Azurite and fake-gcs-server on loopback. Each has one bucket and static keys, and calls nobody.
+//! MinIO, Azurite and fake-gcs-server on loopback. Each has one bucket and static keys, and calls
+//! nobody.
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -26,7 +27,8 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// MinIO in `eu-west-1`, with a certificate of this CA. Its buckets are `plain`, `versioned` and `locked`.
+    /// MinIO in `eu-west-1`, with a certificate of this CA. Its buckets are `plain`, `versioned`
+    /// and `locked`.
     pub(super) fn minio(ca: &Authority) -> Result<Self> {
         let mut store = Self::prepare()?;
         let (address, issued) = (store.address, ca.issue("minio", &["127.0.0.1"])?);

@@ -8,8 +8,9 @@ use e2e::zke::Zke;
 use node_client::{Acl, Id, Stat, Zxid};
 use serde_json::Value;
 
-/// Voters that know the superuser, and keep all their log. On a machine whose disk is nearly full, they would purge within seconds.
-/// With a small `snapCount`, that leaves less log than one interval of the shipper, and so a true gap.
+/// Voters that know the superuser, and keep all their log. On a machine whose disk is nearly full,
+/// they would purge within seconds. With a small `snapCount`, that leaves less log than one
+/// interval of the shipper, and so a true gap.
 pub(super) fn voters(kind: Kind, count: usize) -> Spec {
     Spec::new(kind, count, 0)
         .setting(SUPER_DIGEST)

@@ -1,5 +1,5 @@
-//! Clients that know their nodes at every zxid. Each is the only writer of a subtree, and reads all of it after each write.
-//! So the record holds what servers have answered, and no model of them.
+//! Clients that know their nodes at every zxid. Each is the only writer of a subtree, and reads all
+//! of it after each write. So the record holds what servers have answered, and no model of them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,7 +20,8 @@ pub(super) struct Witness {
     pub(super) root: String,
     /// The subtree, by the zxid that made it so.
     pub(super) states: BTreeMap<i64, Tree>,
-    /// The zxids among which a change of an ACL is hidden. No stat has its zxid, so a lost answer leaves that open.
+    /// The zxids among which a change of an ACL is hidden. No stat has its zxid, so a lost answer
+    /// leaves that open.
     pub(super) doubts: Vec<Range<i64>>,
 }
 

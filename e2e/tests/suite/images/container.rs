@@ -1,4 +1,5 @@
-//! Containers without Docker: an image's archive is unpacked, and runs under `chroot` with the image's user and variables. Needs root.
+//! Containers without Docker: an image's archive is unpacked, and runs under `chroot` with the
+//! image's user and variables. Needs root.
 
 use std::fs::{self, File};
 use std::io::Read as _;

@@ -1,4 +1,5 @@
-//! A Kafka broker keeps its topics while its ZooKeeper goes from Apache's server to the image `confluent`, and back.
+//! A Kafka broker keeps its topics while its ZooKeeper goes from Apache's server to the image
+//! `confluent`, and back.
 
 use std::fs;
 use std::process::Command;

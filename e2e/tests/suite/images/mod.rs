@@ -1,4 +1,5 @@
-//! The further images start and pass their probes as people's Compose files, manifests and charts run the originals.
+//! The further images start and pass their probes as people's Compose files, manifests and charts
+//! run the originals.
 
 mod container;
 mod kafka;

@@ -72,7 +72,8 @@ fn transcript(program: impl Fn(&Network, &Container<'_>) -> Command) -> Result<V
         // The texts about wrong usage are our own.
         if QUICK.contains(call) || LONG[..3].contains(call) {
             let text = String::from_utf8([output.stdout, output.stderr].concat())?;
-            // Apache's prints events from another thread, so their places vary, and it may end before that.
+            // Apache's prints events from another thread, so their places vary, and it may end
+            // before that.
             let mut text = text.replace("\nWATCHER::\n", "");
             for state in ["SyncConnected", "Closed"] {
                 let event = format!("\nWatchedEvent state:{state} type:None path:null zxid: -1\n");

@@ -1,4 +1,5 @@
-//! Both kinds of servers agree on the digest of every kind of write, and notice a tree that differs.
+//! Both kinds of servers agree on the digest of every kind of write, and notice a tree that
+//! differs.
 
 use std::fs;
 use std::thread::sleep;
@@ -68,7 +69,8 @@ fn compare(leading: Kind, following: Kind) -> Result<()> {
     ensemble.passed()
 }
 
-/// An empty server of ours observes first. Until it votes, it may drop clients, and a restart drops its data.
+/// An empty server of ours observes first. Until it votes, it may drop clients, and a restart drops
+/// its data.
 fn wait_for_vote(server: &Server) -> Result<()> {
     wait_for("a follower", MAX_WAIT, || {
         let text = four_letter_word(server.address(), "srvr")?;

@@ -1,4 +1,5 @@
-//! One of our servers loses its disk in the ensemble's first epoch, and then receives old votes from Apache's servers.
+//! One of our servers loses its disk in the ensemble's first epoch, and then receives old votes
+//! from Apache's servers.
 
 use std::time::Duration;
 
@@ -13,9 +14,9 @@ use super::SESSIONS;
 /// Longer than two servers need to elect a leader, which takes about a second.
 const ELECTION: Duration = Duration::from_secs(3);
 
-/// Server 3 leads. Server 2 does not receive its last writes, and server 1 loses them with its disk. So these two must not
-/// elect a leader without server 3. But Apache's servers repeat their last vote on each new connection, and here it says
-/// "looking, with no history".
+/// Server 3 leads. Server 2 does not receive its last writes, and server 1 loses them with its
+/// disk. So these two must not elect a leader without server 3. But Apache's servers repeat their
+/// last vote on each new connection, and here it says "looking, with no history".
 #[test]
 fn an_emptied_server_does_not_take_old_votes_for_a_new_ensemble() -> Result<()> {
     let _beside =

@@ -1,7 +1,8 @@
-//! The leadership passes between Apache's servers and ours four times, while clients write and members join, leave and swap
-//! roles.
+//! The leadership passes between Apache's servers and ours four times, while clients write and
+//! members join, leave and swap roles.
 //!
-//! There are three voters. The leader is of one kind, its two followers are of the other kind, so the next leader is too.
+//! There are three voters. The leader is of one kind, its two followers are of the other kind, so
+//! the next leader is too.
 
 use std::time::{Duration, Instant};
 

@@ -43,7 +43,8 @@ fn follow(leading: Kind, following: Kind) -> Result<()> {
         (leading, Role::Voter),
         (following, Role::Observer),
     ];
-    // The leader must not send transactions from its log on disk, so a server that is far behind gets a snapshot.
+    // The leader must not send transactions from its log on disk, so a server that is far behind
+    // gets a snapshot.
     let mut ensemble = Ensemble::prepare(&Spec::mixed(members).setting("snapshotSizeFactor=-1"))?;
     start_under_server_3(&mut ensemble)?;
     let writers = Writers::start(&ensemble.addresses(), SESSIONS)?;
@@ -61,7 +62,8 @@ fn follow(leading: Kind, following: Kind) -> Result<()> {
 
 fn start_under_server_3(ensemble: &mut Ensemble) -> Result<()> {
     for id in [1, 3] {
-        // Server 2 is not running, so nobody can ask if it has data. This file declares the server new.
+        // Server 2 is not running, so nobody can ask if it has data. This file declares the server
+        // new.
         let server = ensemble.server(id);
         fs::write(server.data_dir().join("initialize"), "")?;
         server.start()?;
@@ -74,8 +76,9 @@ fn start_under_server_3(ensemble: &mut Ensemble) -> Result<()> {
     ensemble.start_all()
 }
 
-/// Sends many syncs while other clients write. An Apache follower expects the leader's answers in the order in which it
-/// forwarded writes and syncs. After one answer in the wrong place, it no longer answers any client.
+/// Sends many syncs while other clients write. An Apache follower expects the leader's answers in
+/// the order in which it forwarded writes and syncs. After one answer in the wrong place, it no
+/// longer answers any client.
 fn sync_while_others_write(ensemble: &mut Ensemble, writers: &Writers) -> Result<()> {
     let mut client = Client::connect(ensemble.server(2).address(), Duration::from_secs(10))?;
     for _ in 0..SYNCS {

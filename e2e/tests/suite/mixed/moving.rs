@@ -1,4 +1,5 @@
-//! Moves between Apache's servers and ours: seat by seat, back onto old disks, and with different `reconfigEnabled`.
+//! Moves between Apache's servers and ours: seat by seat, back onto old disks, and with different
+//! `reconfigEnabled`.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -37,7 +38,8 @@ fn move_in_and_out(versions: &[&'static str]) -> Result<()> {
         let file = |it: &Server| it.dir().join("zoo.cfg");
         let given = ensemble.servers.iter().map(|it| fs::read(file(it)));
         let given: Vec<Vec<u8>> = given.collect::<Result<_, _>>()?;
-        // The operator begins each seat on an empty disk, and its members have `reconfigEnabled`. A change of the image keeps the disk.
+        // The operator begins each seat on an empty disk, and its members have `reconfigEnabled`. A
+        // change of the image keeps the disk.
         for (kind, keeps_disk) in [
             (Kind::Ours, false),
             (Kind::Apache, false),
@@ -75,7 +77,8 @@ fn move_in_and_out(versions: &[&'static str]) -> Result<()> {
     Ok(())
 }
 
-/// The first server is like Pulsar's and Bitnami's: it has a large limit in Java's flags, logins, and no `conf`.
+/// The first server is like Pulsar's and Bitnami's: it has a large limit in Java's flags, logins,
+/// and no `conf`.
 #[test]
 fn a_probe_finds_settings_that_no_word_tells() -> Result<()> {
     let _beside = crate::beside("probing the settings of a server");
@@ -119,7 +122,8 @@ fn a_probe_finds_settings_that_no_word_tells() -> Result<()> {
     Ok(())
 }
 
-/// Server 2 returns to our leader. Then it leads, and brings observer 4 up to date from its log, with any hole that is in there.
+/// Server 2 returns to our leader. Then it leads, and brings observer 4 up to date from its log,
+/// with any hole that is in there.
 #[test]
 fn apaches_server_returns_on_its_old_disk_without_a_hole_or_is_refused() -> Result<()> {
     needs::long()?;

@@ -1,4 +1,5 @@
-//! Apache's newest release as a second judge. With `ZK_E2E_APACHE`, every other test runs against it, too.
+//! Apache's newest release as a second judge. With `ZK_E2E_APACHE`, every other test runs against
+//! it, too.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! An ensemble goes from plain to TLS, changes its certificates and its CA, and goes back, all under load.
+//! An ensemble goes from plain to TLS, changes its certificates and its CA, and goes back, all
+//! under load.
 
 use std::time::{Duration, Instant};
 
@@ -51,7 +52,8 @@ fn play(third: Kind) -> Result<()> {
     for settings in [BOTH, DIALS, &only] {
         stage.restart_all(settings)?;
     }
-    // Only new connections use new certificates. Both kinds of server lead in turn, without reading their files at a start.
+    // Only new connections use new certificates. Both kinds of server lead in turn, without reading
+    // their files at a start.
     for change in [
         Change::Issuer(&old),
         Change::Trust(&both),
@@ -82,7 +84,8 @@ fn play(third: Kind) -> Result<()> {
     ensemble.passed()
 }
 
-/// Only one store changes at a time. If both did, Apache's server could keep the old key with the new certificate.
+/// Only one store changes at a time. If both did, Apache's server could keep the old key with the
+/// new certificate.
 #[derive(Clone, Copy)]
 enum Change<'a> {
     Issuer(&'a Authority),
@@ -101,7 +104,8 @@ impl Stage {
         self.files.clear();
         for server in &self.ensemble.servers {
             let own = issuer.issue("member", &[&host(server)])?;
-            // Apache's servers call from 127.0.0.1, and would look for that address in each other's certificates.
+            // Apache's servers call from 127.0.0.1, and would look for that address in each other's
+            // certificates.
             let lines = pki::write_stores(server.dir(), &own, trusted, &["ssl.quorum."])?
                 + "ssl.quorum.clientHostnameVerification=false\n";
             self.files.push(lines + &pki::write_jaas(server.dir())?);

@@ -1,4 +1,5 @@
-//! Wrong certificates and tokens on each port. The outcomes must be the tables in docs/reference/security.md.
+//! Wrong certificates and tokens on each port. The outcomes must be the tables in
+//! docs/reference/security.md.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -86,7 +87,8 @@ fn vote() -> Vec<u8> {
     [&(vote.len() as u32).to_be_bytes(), &vote[..]].concat()
 }
 
-/// Runs `call`, and checks that the server counts a refusal under this limit exactly if there is one.
+/// Runs `call`, and checks that the server counts a refusal under this limit exactly if there is
+/// one.
 fn counted(server: &Server, limit: &str, call: impl FnOnce() -> Result<String>) -> Result<String> {
     let count = || -> Result<String> {
         let text = four_letter_word(server.address(), "mntr")?;

@@ -7,8 +7,8 @@ use e2e::pki::{self, Authority};
 use e2e::secure::Credentials;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
 
-/// One CA signs the certificates with which servers listen, and another all with which somebody calls.
-/// So no connection comes about if a server mixes up two of its stores.
+/// One CA signs the certificates with which servers listen, and another all with which somebody
+/// calls. So no connection comes about if a server mixes up two of its stores.
 #[test]
 fn callers_and_listeners_can_have_different_cas() -> Result<()> {
     let _alone = crate::alone("separate stores for calling");

@@ -1,6 +1,7 @@
 //! Genuine clients keep their watches on protected nodes through a rolling restart.
 //!
-//! Each client knows only one member. The nodes change while that is down, so the client must learn of it when it is back.
+//! Each client knows only one member. The nodes change while that is down, so the client must learn
+//! of it when it is back.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -112,7 +113,8 @@ fn java(version: &str, dir: &Path) -> Result<Command> {
     Ok(java)
 }
 
-/// A program with one client of each kind for each server. They print lines like `kazoo 127.0.0.1:2181 data 3`.
+/// A program with one client of each kind for each server. They print lines like
+/// `kazoo 127.0.0.1:2181 data 3`.
 struct Watchers {
     process: Child,
     output: PathBuf,
@@ -141,7 +143,8 @@ impl Watchers {
         })
     }
 
-    /// Waits until each client has seen the change with this number in the data, in the list, and in a new node.
+    /// Waits until each client has seen the change with this number in the data, in the list, and
+    /// in a new node.
     fn hear(&self, number: u32) -> Result<()> {
         for name in &self.names {
             for watch in ["data", "list", "born"] {

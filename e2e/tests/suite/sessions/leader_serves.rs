@@ -1,4 +1,5 @@
-//! With `leaderServes=no`, clients work through the followers. Our leader still answers probes and the superuser.
+//! With `leaderServes=no`, clients work through the followers. Our leader still answers probes and
+//! the superuser.
 
 use std::process::Command;
 

@@ -1,4 +1,5 @@
-//! Local sessions cost no transaction, write through a leader of either kind, and become global only if they may.
+//! Local sessions cost no transaction, write through a leader of either kind, and become global
+//! only if they may.
 
 use anyhow::{Context, Result, ensure};
 use e2e::client::flags::{EPHEMERAL, PERSISTENT};

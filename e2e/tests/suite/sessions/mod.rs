@@ -1,4 +1,5 @@
-//! Local sessions, read-only mode and `leaderServes`. At long depth, the same checks run on Apache's servers, in mixed ensembles.
+//! Local sessions, read-only mode and `leaderServes`. At long depth, the same checks run on
+//! Apache's servers, in mixed ensembles.
 
 mod leader_serves;
 mod local;

@@ -1,7 +1,9 @@
-//! The soak test: all features at once and for long, in three zones and under a memory limit. Nothing is lost, and nothing leaks.
+//! The soak test: all features at once and for long, in three zones and under a memory limit.
+//! Nothing is lost, and nothing leaks.
 //!
-//! A restart hides a leak. So there are two acts: in the first, every member and the shipper are restarted or killed. In the second, one
-//! follower is killed again and again while an observer comes and goes, and all other processes must stay and level off.
+//! A restart hides a leak. So there are two acts: in the first, every member and the shipper are
+//! restarted or killed. In the second, one follower is killed again and again while an observer
+//! comes and goes, and all other processes must stay and level off.
 
 mod site;
 mod usage;
@@ -39,7 +41,8 @@ const FIRST_ACT: [Event; 9] = [
     Event::Voters(5),
     Event::KillLeader,
     Event::Voters(3),
-    // A new observer gets the lowest free id, and the highest ones leave. So the one that is left here outlasts the second act.
+    // A new observer gets the lowest free id, and the highest ones leave. So the one that is left
+    // here outlasts the second act.
     Event::Observers(3),
     Event::Observers(1),
 ];

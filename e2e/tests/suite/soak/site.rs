@@ -17,7 +17,8 @@ use tempfile::TempDir;
 
 use super::usage::Process;
 
-/// The clients' ports follow this one. So they lie outside the range from which the operator takes the servers' ports.
+/// The clients' ports follow this one. So they lie outside the range from which the operator takes
+/// the servers' ports.
 const BASE_PORT: u16 = 2180;
 const SERVERS_PORTS: std::ops::RangeInclusive<u16> = 12_000..=32_000;
 const LAST_ID: u16 = 255;
@@ -42,7 +43,8 @@ struct Wanted {
 }
 
 impl Wanted {
-    /// Snapshots, purges and retention take seconds in place of hours and days, so that the disks go through many cycles.
+    /// Snapshots, purges and retention take seconds in place of hours and days, so that the disks
+    /// go through many cycles.
     fn manifest(self) -> String {
         let Self {
             voters,
@@ -215,7 +217,8 @@ fn kill_and_await_successor(find: impl Fn() -> Result<Option<u32>>) -> Result<()
     .map(drop)
 }
 
-/// Writes the scripts that stand in for the programs, and returns the operator's and the server's. Each becomes its program.
+/// Writes the scripts that stand in for the programs, and returns the operator's and the server's.
+/// Each becomes its program.
 fn write_scripts(dir: &Path, conditions: Conditions) -> Result<(PathBuf, PathBuf)> {
     let script = |name: &str, line: String| -> Result<PathBuf> {
         let path = dir.join(name);

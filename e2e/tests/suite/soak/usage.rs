@@ -11,7 +11,8 @@ use e2e::report::{median, say};
 
 /// Each resource with the growth that is noise: a percentage, and an amount on top.
 const RESOURCES: [Resource; 3] = [
-    // Between two thirds of the second act come 50,000 sessions, so this finds some tens of bytes for each.
+    // Between two thirds of the second act come 50,000 sessions, so this finds some tens of bytes
+    // for each.
     Resource {
         name: "KiB of memory",
         percent: 5,
@@ -72,7 +73,8 @@ impl Process {
     }
 }
 
-/// Compares the median of the last third of each process's samples with that of the third before. The first third is its warm-up.
+/// Compares the median of the last third of each process's samples with that of the third before.
+/// The first third is its warm-up.
 pub(super) fn ensure_level(samples: &BTreeMap<&str, Vec<Usage>>) -> Result<()> {
     let mut growing = Vec::new();
     for (process, samples) in samples {

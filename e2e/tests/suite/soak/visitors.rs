@@ -1,4 +1,5 @@
-//! Tenants whose sessions come and go. Each session leaves watches and an ephemeral node for the servers to clean up.
+//! Tenants whose sessions come and go. Each session leaves watches and an ephemeral node for the
+//! servers to clean up.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -158,7 +159,8 @@ impl Tenant {
         self
     }
 
-    /// The replies and the number of watch events of one session. `None` if its server went away, which is part of the test.
+    /// The replies and the number of watch events of one session. `None` if its server went away,
+    /// which is part of the test.
     fn visit(&mut self, member: SocketAddr) -> Option<(Vec<Reply>, usize)> {
         self.visits += 1;
         let mut client = Client::connect(member, SESSION_TIMEOUT).ok()?;
@@ -175,7 +177,8 @@ impl Tenant {
         Some((replies, events))
     }
 
-    /// The requests of a visit, with their right answers. Each visit has new paths, so that what a server keeps of them adds up.
+    /// The requests of a visit, with their right answers. Each visit has new paths, so that what a
+    /// server keeps of them adds up.
     fn requests(&self) -> [(Request, ErrorCode); 6] {
         let path = |kind: &str| format!("/{}/{kind}-{}", self.name, self.visits);
         let watch = |path| Request::Exists { path, watch: true };

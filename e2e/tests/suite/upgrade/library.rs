@@ -1,4 +1,5 @@
-//! A program outside the workspace that is written for an earlier `node-client` compiles with this one, and does the same.
+//! A program outside the workspace that is written for an earlier `node-client` compiles with this
+//! one, and does the same.
 
 use std::fs;
 use std::path::Path;

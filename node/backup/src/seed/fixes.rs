@@ -11,7 +11,8 @@ use node_core::zxid::{Epoch, SessionId, Zxid};
 use crate::archive::nodes;
 use crate::error::{Error, Result};
 
-/// A new history begins this many epochs above the highest known one. The old one may have had elections that nobody knows of.
+/// A new history begins this many epochs above the highest known one. The old one may have had
+/// elections that nobody knows of.
 pub(crate) const EPOCH_LEAP: i64 = 1000;
 
 /// The zxid with which the new history begins.
@@ -25,7 +26,8 @@ pub(super) fn start_above(highest: Epoch) -> Result<Zxid> {
     }
 }
 
-/// Ends all sessions, also those of which only ephemeral nodes are left, and moves the replica to `start`.
+/// Ends all sessions, also those of which only ephemeral nodes are left, and moves the replica to
+/// `start`.
 pub(super) fn end_sessions(now: Timestamp, replica: &mut Replica, start: Zxid) {
     let mut sessions: BTreeSet<SessionId> = replica.sessions().keys().copied().collect();
     sessions.extend(replica.tree().ephemeral_owners());
@@ -42,7 +44,8 @@ pub(super) fn end_sessions(now: Timestamp, replica: &mut Replica, start: Zxid) {
     }
 }
 
-/// Raises versions above those of the abandoned writes, so that a write with any of them fails. Sequence numbers go on behind theirs.
+/// Raises versions above those of the abandoned writes, so that a write with any of them fails.
+/// Sequence numbers go on behind theirs.
 pub(super) fn raise(replica: &mut Replica, floors: &Floors) {
     for (path, floor) in floors.iter() {
         let Some(node) = replica.tree().get(path) else {

@@ -14,10 +14,12 @@ use crate::error::{Error, Result};
 /// The only voter of a new history.
 #[derive(Clone, Debug)]
 pub struct Voter {
-    /// Its line in the list of servers: `server.1=HOST:2888:3888;2181`. The number goes into `myid`.
+    /// Its line in the list of servers: `server.1=HOST:2888:3888;2181`. The number goes into
+    /// `myid`.
     pub line: String,
-    /// The `zoo.cfg` that the server rewrites at a reconfiguration. With `serve --home DIR`, that is `DIR/conf/zoo.cfg`, which need
-    /// not exist yet. Without this, the caller must give the server a list with this voter alone.
+    /// The `zoo.cfg` that the server rewrites at a reconfiguration. With `serve --home DIR`, that
+    /// is `DIR/conf/zoo.cfg`, which need not exist yet. Without this, the caller must give the
+    /// server a list with this voter alone.
     pub zoo_cfg: Option<PathBuf>,
 }
 

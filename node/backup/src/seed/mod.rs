@@ -1,4 +1,5 @@
-//! Writes a data directory from which a new history starts safely. Restore, clone and recovery from a lost quorum all use it.
+//! Writes a data directory from which a new history starts safely. Restore, clone and recovery from
+//! a lost quorum all use it.
 //!
 //! ```text
 //! dataDir/seed.TOKEN/new/         1. the new files are written here
@@ -45,9 +46,11 @@ pub struct Seed {
     pub voter: Option<Voter>,
     /// The highest epoch that is known from elsewhere, such as other members.
     pub highest_epoch: Epoch,
-    /// True if data in the directories is moved to `seed.TOKEN`. Otherwise it is an [`Error::Occupied`].
+    /// True if data in the directories is moved to `seed.TOKEN`. Otherwise it is an
+    /// [`Error::Occupied`].
     pub set_aside: bool,
-    /// True if a bucket without a backup means that the server starts empty. Otherwise it is an [`Error::NoBackup`].
+    /// True if a bucket without a backup means that the server starts empty. Otherwise it is an
+    /// [`Error::NoBackup`].
     pub or_empty: bool,
 }
 
@@ -84,10 +87,11 @@ pub struct Seeded {
     pub warnings: Vec<String>,
 }
 
-/// Seeds a stopped server with the tree at `point`. After a crash, call it again before the server starts.
+/// Seeds a stopped server with the tree at `point`. After a crash, call it again before the server
+/// starts.
 ///
-/// A client that is cut off may still trust its lock. So start the server no earlier than `maxSessionTimeout` after the old
-/// ensemble has stopped.
+/// A client that is cut off may still trust its lock. So start the server no earlier than
+/// `maxSessionTimeout` after the old ensemble has stopped.
 pub async fn seed(
     now: Timestamp,
     source: &Source,
@@ -130,7 +134,8 @@ pub async fn seed(
 }
 
 impl Seed {
-    /// True if the order was carried out. Ask this before opening a source that may be gone by then.
+    /// True if the order was carried out. Ask this before opening a source that may be gone by
+    /// then.
     pub fn is_done(&self) -> Result<bool> {
         exists(&self.path(DONE))
     }
@@ -273,7 +278,8 @@ impl Seed {
         Ok(replace_file(&self.path(READY), &encode_note(&seeded))?)
     }
 
-    /// Swaps the staged files in. Each step can be repeated. No rename replaces a directory that has files.
+    /// Swaps the staged files in. Each step can be repeated. No rename replaces a directory that
+    /// has files.
     fn install(&self) -> Result<Seeded> {
         let (ready, new) = (self.path(READY), self.path(NEW));
         let note = fs::read(&ready).map_err(StorageError::io("read", &ready))?;

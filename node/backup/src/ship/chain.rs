@@ -1,5 +1,6 @@
-//! The growing end of a history. Any number of shippers may hold it, and each may stop at any moment: all want the same name for
-//! the next segment, a create-only put lets one win, and the others go on behind it.
+//! The growing end of a history. Any number of shippers may hold it, and each may stop at any
+//! moment: all want the same name for the next segment, a create-only put lets one win, and the
+//! others go on behind it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -134,8 +135,9 @@ impl Chain {
         Ok(Extended::Complete)
     }
 
-    /// Writes the head if the chain has grown, or if its time is more than `slack` behind. If the store only keeps an older head,
-    /// as one with a retention policy does, that is noted in `head_error`: readers find the segments behind it.
+    /// Writes the head if the chain has grown, or if its time is more than `slack` behind. If the
+    /// store only keeps an older head, as one with a retention policy does, that is noted in
+    /// `head_error`: readers find the segments behind it.
     pub(super) async fn write_head(&mut self, slack: Duration) -> Result<()> {
         let head = self.head;
         if self.written.is_some_and(|written| {
@@ -162,7 +164,8 @@ impl Chain {
         self.written.map(|head| head.until.max(head.last.time))
     }
 
-    /// Passes the segments of other shippers, and own ones whose answers were lost. Returns true if there were any.
+    /// Passes the segments of other shippers, and own ones whose answers were lost. Returns true if
+    /// there were any.
     pub(super) async fn follow(&mut self) -> Result<bool> {
         let before = self.head;
         while let Some(last) = self.end_of(self.head.last.zxid).await? {
@@ -218,5 +221,6 @@ const FIRST_BYTES: usize = 1 << 20;
 /// This bounds the shipper's memory, and a single put can carry it.
 const MOST_BYTES: usize = 12 << 20;
 
-/// Segments grow while they take less than this. So the head between them renews its lease in time, even on a slow link.
+/// Segments grow while they take less than this. So the head between them renews its lease in time,
+/// even on a slow link.
 const SEGMENT_TIME: Duration = Duration::from_secs(15);

@@ -1,5 +1,5 @@
-//! Decides if an ensemble that cannot continue a backup may begin the next history. That one hides the others from a plain restore,
-//! so an empty or foreign ensemble must not.
+//! Decides if an ensemble that cannot continue a backup may begin the next history. That one hides
+//! the others from a plain restore, so an empty or foreign ensemble must not.
 
 use std::collections::BTreeSet;
 
@@ -97,7 +97,8 @@ impl Lineage {
     }
 }
 
-/// True if a seed lies between two zxids. The old ensemble may have had elections since, which make the leap look smaller.
+/// True if a seed lies between two zxids. The old ensemble may have had elections since, which make
+/// the leap look smaller.
 pub(super) fn is_leap(old: Zxid, new: Zxid) -> bool {
     new.epoch().0 >= old.epoch().0 + EPOCH_LEAP / 2
 }

@@ -1,4 +1,5 @@
-//! The shipper: copies an ensemble's committed transactions into a bucket. It is a client, and keeps nothing on a disk.
+//! The shipper: copies an ensemble's committed transactions into a bucket. It is a client, and
+//! keeps nothing on a disk.
 
 mod chain;
 mod lineage;
@@ -45,7 +46,8 @@ pub struct ShipOptions {
     pub keep: Option<Duration>,
     /// Approval that any ensemble may begin a new history after this one; see [`Error::Stranger`].
     pub abandon: Option<u32>,
-    /// A name that no copy of the ensemble has. After a restore, a shipper does not wait for an earlier one with this name.
+    /// A name that no copy of the ensemble has. After a restore, a shipper does not wait for an
+    /// earlier one with this name.
     pub owner: Option<String>,
     /// The receiver of the progress of snapshots and proofs.
     pub progress: Progress,
@@ -58,13 +60,15 @@ pub struct ShipState {
     pub history: Option<u32>,
     /// The last transaction in it.
     pub last_zxid: Option<Zxid>,
-    /// It has every write that was acknowledged before this. That also advances while nobody writes.
+    /// It has every write that was acknowledged before this. That also advances while nobody
+    /// writes.
     pub complete_until: Option<Timestamp>,
     /// The latest time that a restore accepts. While nobody writes, it is up to a minute behind.
     pub recorded_until: Option<Timestamp>,
     /// The last proof that succeeded. That also advances while nobody writes.
     pub proved: Option<Timestamp>,
-    /// The earliest time that can be restored, in this history or an older one. Known after the first proof.
+    /// The earliest time that can be restored, in this history or an older one. Known after the
+    /// first proof.
     pub oldest: Option<Timestamp>,
     /// The number of histories that were begun because of a gap or damage.
     pub gaps: u64,
@@ -116,7 +120,8 @@ impl Shipper {
         self.state.subscribe()
     }
 
-    /// Ships and proves until `stop`, whatever fails. Then it ships a last segment, and returns the result of that.
+    /// Ships and proves until `stop`, whatever fails. Then it ships a last segment, and returns the
+    /// result of that.
     pub async fn run(&self, stop: impl Future<Output = ()>) -> Result<()> {
         let ship = async {
             let mut warned = None;
@@ -153,7 +158,8 @@ impl Shipper {
             .unwrap_or(Err(Error::Stopped))
     }
 
-    /// One round: ships every write that was acknowledged before `now`. A new history gets its first snapshot.
+    /// One round: ships every write that was acknowledged before `now`. A new history gets its
+    /// first snapshot.
     pub async fn ship(&self, now: Timestamp) -> Result<()> {
         let shipped = self.round(now).await.map(drop);
         self.state.send_modify(|state| {
@@ -164,8 +170,8 @@ impl Shipper {
         shipped
     }
 
-    /// A whole backup: ships, stores a snapshot if anything has changed, proves it, and deletes what has expired.
-    /// If the proof finds damage, this begins a new history before it fails.
+    /// A whole backup: ships, stores a snapshot if anything has changed, proves it, and deletes
+    /// what has expired. If the proof finds damage, this begins a new history before it fails.
     pub async fn back_up(&self, now: Timestamp) -> Result<()> {
         let proved = self.prove(now).await;
         self.state.send_modify(|state| {
@@ -260,7 +266,8 @@ impl Shipper {
                 ));
             }
         }
-        // Retention takes a snapshot to be no later than its proof, and catching up may have taken long.
+        // Retention takes a snapshot to be no later than its proof, and catching up may have taken
+        // long.
         let at = now
             .checked_add(began.elapsed() + Duration::from_secs(1))
             .unwrap_or(now);
@@ -276,7 +283,8 @@ impl Shipper {
         expired
     }
 
-    /// Lists a history now and then, and returns once an object has vanished. A long listing costs more, and comes less often.
+    /// Lists a history now and then, and returns once an object has vanished. A long listing costs
+    /// more, and comes less often.
     async fn keep_listing(&self, folder: Folder) {
         let mut pages = 1;
         loop {

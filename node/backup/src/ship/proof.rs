@@ -16,8 +16,8 @@ use crate::record::Point;
 use crate::stored::Stored;
 use crate::work::{Progress, Work, wait};
 
-/// Replays the log from the last trusted snapshot up to `snapshot`, and compares the two trees. Only one is in memory at a time.
-/// A snapshot that is trusted already is only read again.
+/// Replays the log from the last trusted snapshot up to `snapshot`, and compares the two trees.
+/// Only one is in memory at a time. A snapshot that is trusted already is only read again.
 pub(super) async fn prove(
     now: Timestamp,
     progress: &Progress,

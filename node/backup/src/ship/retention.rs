@@ -9,10 +9,12 @@ use node_core::zxid::Zxid;
 use crate::folder::Listing;
 use crate::format::Object;
 
-/// Keeps the newest proved snapshot that is older than `keep`, and the whole log after it. Of the later snapshots, it keeps
-/// those of the last 24 hours, the first of each day, and the newest. Nothing expires without a proved snapshot.
+/// Keeps the newest proved snapshot that is older than `keep`, and the whole log after it. Of the
+/// later snapshots, it keeps those of the last 24 hours, the first of each day, and the newest.
+/// Nothing expires without a proved snapshot.
 ///
-/// Returns batches of proofs, snapshots and segments. If they are deleted in this order, a crash leaves a whole history.
+/// Returns batches of proofs, snapshots and segments. If they are deleted in this order, a crash
+/// leaves a whole history.
 pub(crate) fn expired(
     now: Timestamp,
     keep: Duration,

@@ -1,4 +1,5 @@
-//! One round of shipping: finds the newest history and a member that continues it, or else begins a new history.
+//! One round of shipping: finds the newest history and a member that continues it, or else begins a
+//! new history.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +20,8 @@ use crate::work::{Progress, Work};
 
 /// The way to the members of an ensemble.
 pub trait Ensemble: Send + Sync {
-    /// The current members, in the order in which to try them. It is asked whenever a member has failed.
+    /// The current members, in the order in which to try them. It is asked whenever a member has
+    /// failed.
     fn servers(&self) -> BoxFuture<'_, Result<Vec<String>>>;
     /// Opens a session with this server alone. It must give up within seconds.
     fn connect<'a>(&'a self, server: &'a str) -> BoxFuture<'a, Result<Member>>;
@@ -43,13 +45,15 @@ pub(super) struct Rounds {
     known: u32,
     /// True if that has vanished from the bucket, until the shipper has dropped what it knew of it.
     pub(super) has_lost: bool,
-    /// The most members that the ensemble was seen to have. A name may leave out those that restart.
+    /// The most members that the ensemble was seen to have. A name may leave out those that
+    /// restart.
     members: usize,
     /// The number of those that did not answer, when last none could continue the chain.
     absent: usize,
     /// The time since which a gap waits for them.
     stuck_since: Option<Timestamp>,
-    /// The lineage of a history with this end. A refused ensemble must not download the backup in each round.
+    /// The lineage of a history with this end. A refused ensemble must not download the backup in
+    /// each round.
     lineage: Option<((u32, Option<Mark>), Lineage)>,
 }
 
@@ -79,7 +83,8 @@ impl Rounds {
         }
     }
 
-    /// Ships every write that was acknowledged before `now`. After a success, there are a chain and a member.
+    /// Ships every write that was acknowledged before `now`. After a success, there are a chain and
+    /// a member.
     pub(super) async fn round(&mut self, now: Timestamp, progress: &Progress) -> Result<()> {
         let mut has_begun = false;
         loop {
@@ -127,7 +132,8 @@ impl Rounds {
         chain.filter(|chain| chain.folder.number == folder.number)
     }
 
-    /// Makes sure that the chain is that of the newest history, unless that is damaged. Returns its number, or 0.
+    /// Makes sure that the chain is that of the newest history, unless that is damaged. Returns its
+    /// number, or 0.
     async fn attach(&mut self) -> Result<u32> {
         if let Some(Chain { folder, .. }) = &self.chain {
             // This also shows that the bucket is there, even if nothing is written.
@@ -153,7 +159,8 @@ impl Rounds {
         Ok(number)
     }
 
-    /// Tries the last member, and then all. If some answer but none continues the chain, keeps one and returns why.
+    /// Tries the last member, and then all. If some answer but none continues the chain, keeps one
+    /// and returns why.
     async fn extend(&mut self, now: Timestamp) -> Result<Extended> {
         if let (Some(chain), Some(member)) = (&mut self.chain, &self.member) {
             match chain.extend(now, self.tenure, member).await {
@@ -234,8 +241,8 @@ impl Rounds {
         Ok(())
     }
 
-    /// Fails if a new history would bury one that the ensemble does not descend from, that is alive, or that a member may still
-    /// continue.
+    /// Fails if a new history would bury one that the ensemble does not descend from, that is
+    /// alive, or that a member may still continue.
     async fn admit(
         &mut self,
         now: Timestamp,

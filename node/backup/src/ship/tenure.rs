@@ -1,5 +1,6 @@
-//! Decides if a backup is alive. A copy that was restored from it descends from it just as a rightful heir does, so only the
-//! silence of the old ensemble tells a disaster from a drill. No I/O.
+//! Decides if a backup is alive. A copy that was restored from it descends from it just as a
+//! rightful heir does, so only the silence of the old ensemble tells a disaster from a drill. No
+//! I/O.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
@@ -32,7 +33,8 @@ impl Tenure {
         }
     }
 
-    /// True if another owner holds the history that ends with `head`. A recent write counts too, because the head may be stuck.
+    /// True if another owner holds the history that ends with `head`. A recent write counts too,
+    /// because the head may be stuck.
     pub(super) fn has_rival(self, now: Timestamp, head: &Head) -> bool {
         let implied = self.lease(head.until.max(head.last.time)).ends;
         match head.lease {

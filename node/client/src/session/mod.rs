@@ -1,6 +1,7 @@
 //! A session without I/O: xids, pings, the last zxid, watches and timeouts. Time is an argument.
 //!
-//! A call waits, is written to the output, and is then in flight. Only calls in flight fail with their connection.
+//! A call waits, is written to the output, and is then in flight. Only calls in flight fail with
+//! their connection.
 
 use std::collections::VecDeque;
 use std::io;
@@ -139,7 +140,8 @@ impl Session {
             self.prune(&event.path);
             return Ok(());
         }
-        // Mostly the first, but Apache's server answers `auth` and unknown operations ahead of their turn.
+        // Mostly the first, but Apache's server answers `auth` and unknown operations ahead of
+        // their turn.
         let at = self
             .in_flight
             .iter()
@@ -160,7 +162,8 @@ impl Session {
         }
         let (_, call) = self.in_flight.remove(at).expect("it was just found");
         let outcome = consequence(op, header, &result);
-        // Until all watches are registered, the next connection must ask for the same missed events.
+        // Until all watches are registered, the next connection must ask for the same missed
+        // events.
         if outcome.is_ok() && !matches!(self.in_flight.front(), Some((SET_WATCHES_XID, _))) {
             self.last_zxid = self.last_zxid.max(header.zxid);
         }
@@ -173,12 +176,14 @@ impl Session {
         self.ping_at().min(self.leave_at())
     }
 
-    /// The time at which a silent server is left. A third of the timeout remains for finding another.
+    /// The time at which a silent server is left. A third of the timeout remains for finding
+    /// another.
     pub(crate) fn leave_at(&self) -> Instant {
         self.heard + self.timeout * 2 / 3
     }
 
-    /// The time at which the search for a server ends. It is after the timeout, because a new leader renews all sessions.
+    /// The time at which the search for a server ends. It is after the timeout, because a new
+    /// leader renews all sessions.
     pub(crate) fn give_up_at(&self) -> Instant {
         self.heard + self.timeout * 4 / 3
     }
@@ -248,7 +253,8 @@ impl Call {
     }
 }
 
-/// Stops at a reply after which the server closes the connection. The next request would be lost with it.
+/// Stops at a reply after which the server closes the connection. The next request would be lost
+/// with it.
 fn consequence(
     op: OpCode,
     header: ReplyHeader,

@@ -1,5 +1,5 @@
-//! Handshakes: for a new session, or for a client that reconnects with its session, which it may have had at another
-//! member (docs/reference/protocol.md §1.3).
+//! Handshakes: for a new session, or for a client that reconnects with its session, which it may
+//! have had at another member (docs/reference/protocol.md §1.3).
 
 use bytes::Bytes;
 
@@ -18,7 +18,8 @@ use crate::replica::watch::ConnectionId;
 use crate::zxid::{SessionId, Zxid};
 
 impl Member {
-    /// True if it leads, and leaves the clients to the other servers (`leaderServes=no`). The only voter may have no others.
+    /// True if it leads, and leaves the clients to the other servers (`leaderServes=no`). The only
+    /// voter may have no others.
     #[must_use]
     pub fn turns_clients_away(&self) -> bool {
         !self.policy.leader_serves
@@ -69,8 +70,8 @@ impl Member {
         let named = request.password.as_deref().unwrap_or_default();
         let is_right = is_password(&self.password(session), named);
         if !is_right && self.ids.password(session).is_none() {
-            // The other servers know the secret, which is just being introduced. So the session may well be alive, and
-            // the client must not hear that it has expired.
+            // The other servers know the secret, which is just being introduced. So the session may
+            // well be alive, and the client must not hear that it has expired.
             cx.work(Work::Close(connection));
             return;
         }
@@ -85,11 +86,12 @@ impl Member {
         self.ask_for_session(cx, connection);
     }
 
-    /// True if a read-only server answers this handshake. Any other client keeps its session, and looks for a quorum.
+    /// True if a read-only server answers this handshake. Any other client keeps its session, and
+    /// looks for a quorum.
     fn takes_reader(&self, cx: &Context<'_>, request: &ConnectRequest) -> bool {
         let is_global = cx.replica.sessions().contains_key(&request.session);
-        // The others may end a global session. But a site's clients have no other server to go to, and without ephemeral nodes
-        // they hold no lock that they could lose unawares.
+        // The others may end a global session. But a site's clients have no other server to go to,
+        // and without ephemeral nodes they hold no lock that they could lose unawares.
         let may_stay =
             self.peer.is_site() && cx.replica.tree().count_ephemerals(request.session, 1) == 0;
         request.read_only == Some(true)
@@ -97,8 +99,9 @@ impl Member {
             && !self.local.is_upgrading(request.session)
     }
 
-    /// The greatest zxid that a client may have seen. A read-only server can show a proposal that is never committed. Its clients
-    /// would be refused until somebody else writes, so the start of the epoch counts, too.
+    /// The greatest zxid that a client may have seen. A read-only server can show a proposal that
+    /// is never committed. Its clients would be refused until somebody else writes, so the start of
+    /// the epoch counts, too.
     fn newest_known(&self, cx: &Context<'_>) -> Zxid {
         let applied = self.committed.max(cx.replica.last_zxid());
         match self.policy.read_only && self.is_serving() {

@@ -1,4 +1,5 @@
-//! The table of a member's client connections. It only keeps the books: the caller answers and closes connections.
+//! The table of a member's client connections. It only keeps the books: the caller answers and
+//! closes connections.
 //!
 //! ```text
 //!   connect ────► waits for its new session ──┐
@@ -14,7 +15,8 @@ use crate::proto::data::SessionTimeout;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::{SessionId, Time};
 
-/// The connections; see the module. Every connection that is listed under a session is in `clients`.
+/// The connections; see the module. Every connection that is listed under a session is in
+/// `clients`.
 #[derive(Debug, Default)]
 pub(super) struct Connections {
     clients: BTreeMap<ConnectionId, Client>,
@@ -22,8 +24,8 @@ pub(super) struct Connections {
     established: BTreeMap<SessionId, ConnectionId>,
     /// Clients that have reconnected with their session, until the leader confirms it.
     reconnecting: BTreeMap<SessionId, ConnectionId>,
-    /// Revalidations in flight, per session. Answers name only the session, so only the last one applies to the current
-    /// connection.
+    /// Revalidations in flight, per session. Answers name only the session, so only the last one
+    /// applies to the current connection.
     revalidations: BTreeMap<SessionId, usize>,
 }
 
@@ -33,7 +35,8 @@ impl Connections {
         self.clients.insert(connection, client);
     }
 
-    /// Adds a client that has come back with its session. Removes and returns the connection of an earlier attempt.
+    /// Adds a client that has come back with its session. Removes and returns the connection of an
+    /// earlier attempt.
     pub(super) fn reconnect(
         &mut self,
         connection: ConnectionId,
@@ -80,12 +83,13 @@ impl Connections {
         self.revalidations.clear();
     }
 
-    /// A session has moved while this server serves. If its client waits for a handshake here, only this leader may
-    /// still accept that. Suppose the leader has not heard server 2, and the client has gone on to server 1: the next
-    /// leader would give the session back to the abandoned connection.
+    /// A session has moved while this server serves. If its client waits for a handshake here, only
+    /// this leader may still accept that. Suppose the leader has not heard server 2, and the client
+    /// has gone on to server 1: the next leader would give the session back to the abandoned
+    /// connection.
     ///
-    /// Returns true if the handshake must be closed now. Handshakes that waited for a leader reach it in any order, so
-    /// one is accepted only if no other handshake has moved the session.
+    /// Returns true if the handshake must be closed now. Handshakes that waited for a leader reach
+    /// it in any order, so one is accepted only if no other handshake has moved the session.
     pub(super) fn note_move(&mut self, session: SessionId) -> bool {
         let waiting = self.reconnecting.get(&session);
         let client = waiting.and_then(|id| self.clients.get_mut(id));
@@ -156,13 +160,13 @@ pub(super) struct Client {
     pub(super) timeout_ms: i32,
     /// True if its handshake had the read-only field; then the answer has it too.
     pub(super) has_read_only: bool,
-    /// True if a move of the session was applied while the handshake waited. The record does not name the server, so
-    /// the client may be elsewhere.
+    /// True if a move of the session was applied while the handshake waited. The record does not
+    /// name the server, so the client may be elsewhere.
     saw_move: bool,
     /// True if it came back with its session, and the handshake had to wait for a leader.
     was_held: bool,
-    /// The start of the serving period in which the handshake was handled. A handshake renews the session, so the
-    /// leader's silence before that period does not count for this client.
+    /// The start of the serving period in which the handshake was handled. A handshake renews the
+    /// session, so the leader's silence before that period does not count for this client.
     pub(super) served_from: Time,
 }
 

@@ -1,7 +1,8 @@
 //! Puts the tree's digest into some of a leader's proposals (docs/reference/protocol.md §2.13).
 //!
-//! A digest in each would double the hashing of every write. It covers the whole tree, so a later one finds a difference just as
-//! well. The tree lags behind the proposals, so the leader first collects them until it knows all that are in flight.
+//! A digest in each would double the hashing of every write. It covers the whole tree, so a later
+//! one finds a difference just as well. The tree lags behind the proposals, so the leader first
+//! collects them until it knows all that are in flight.
 //!
 //! ```text
 //!   Resting ── enough writes or time ──► Collecting ── the tree has all earlier proposals: a digest ──► Resting
@@ -74,7 +75,8 @@ impl Digests {
     }
 }
 
-/// What the work on the replica has found, for the peer. A tree that has seen no digest has nothing to tell.
+/// What the work on the replica has found, for the peer. A tree that has seen no digest has nothing
+/// to tell.
 pub(super) fn findings(replica: &Replica) -> Option<Input> {
     let found = &replica.comparisons;
     let digests = || effect::Digests {
@@ -88,7 +90,8 @@ pub(super) fn findings(replica: &Replica) -> Option<Input> {
     (found.has_mismatch.is_some() || found.noted.is_some()).then(|| Input::Digests(digests()))
 }
 
-/// Errors have no digest. Behind the end of a session, Apache's servers could take it for the list of nodes.
+/// Errors have no digest. Behind the end of a session, Apache's servers could take it for the list
+/// of nodes.
 fn takes_digest(txn: &Txn) -> bool {
     !matches!(txn, Txn::Error { .. } | Txn::CloseSession { .. })
 }
@@ -107,7 +110,8 @@ mod tests {
     use crate::replica::tree::TreeOptions;
     use crate::zxid::SessionId;
 
-    /// The number of digests in 5,000 writes that come `gap_ms` apart, of which `in_flight` are not applied.
+    /// The number of digests in 5,000 writes that come `gap_ms` apart, of which `in_flight` are not
+    /// applied.
     fn digests(in_flight: usize, gap_ms: u64) -> usize {
         let (mut digests, mut replica) = (Digests::default(), Replica::new(TreeOptions::default()));
         let (mut waiting, mut count) = (VecDeque::new(), 0);

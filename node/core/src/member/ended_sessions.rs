@@ -1,7 +1,8 @@
 //! The sessions that have ended under this leader, for an ensemble with local sessions.
 //!
-//! Such a leader takes a session that it does not know for a local one. But a learner forwards a client's writes until it applies the
-//! end of the session. Those must fail, because somebody else may have the client's lock by then.
+//! Such a leader takes a session that it does not know for a local one. But a learner forwards a
+//! client's writes until it applies the end of the session. Those must fail, because somebody else
+//! may have the client's lock by then.
 
 use std::collections::{BTreeSet, VecDeque};
 

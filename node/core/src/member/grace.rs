@@ -1,8 +1,10 @@
-//! More time for clients whose server has gone. Some, such as kazoo, try each address that they once resolved before they ask DNS again.
+//! More time for clients whose server has gone. Some, such as kazoo, try each address that they
+//! once resolved before they ask DNS again.
 
 use crate::zxid::Time;
 
-/// Keeps sessions for some timeouts after the last change that may have cost their clients a server.
+/// Keeps sessions for some timeouts after the last change that may have cost their clients a
+/// server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Grace {
     timeouts: u32,
@@ -35,7 +37,8 @@ impl Grace {
         };
     }
 
-    /// True if a session that was `due` stays. However many servers go, its end is put off only once.
+    /// True if a session that was `due` stays. However many servers go, its end is put off only
+    /// once.
     pub(super) fn spares(self, now: Time, due: Time, timeout_ms: i32) -> bool {
         let grace_ms = u64::from(self.timeouts) * u64::try_from(timeout_ms).unwrap_or(0);
         now < self.since.min(due).after(grace_ms)

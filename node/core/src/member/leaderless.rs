@@ -1,12 +1,13 @@
-//! The clients of a server that has lost its leader. They stay connected for a while, and go on with the next leader.
+//! The clients of a server that has lost its leader. They stay connected for a while, and go on
+//! with the next leader.
 //!
-//! An unanswered request has one of two fates. If it is in the history that the next leader begins with, it is answered
-//! when that is applied. Otherwise it will never be committed, because the new epoch fences off the old leader, so it
-//! is safe to send it again.
+//! An unanswered request has one of two fates. If it is in the history that the next leader begins
+//! with, it is answered when that is applied. Otherwise it will never be committed, because the new
+//! epoch fences off the old leader, so it is safe to send it again.
 //!
-//! This holds if this server follows the very next epoch, has seen all of the history in between, and the old leader
-//! recorded moves ([`session_moves`](super::session_moves)). If not, the fate of the requests is unknown, and the
-//! connections are closed.
+//! This holds if this server follows the very next epoch, has seen all of the history in between,
+//! and the old leader recorded moves ([`session_moves`](super::session_moves)). If not, the fate of
+//! the requests is unknown, and the connections are closed.
 
 use super::connections::Connections;
 use super::local_sessions::LocalSessions;
@@ -20,7 +21,8 @@ use crate::replica::watch::ConnectionId;
 use crate::zxid::{SessionId, Time, Zxid};
 
 impl Member {
-    /// The leader is lost: keeps the clients if they can go on with the next one, or closes their connections.
+    /// The leader is lost: keeps the clients if they can go on with the next one, or closes their
+    /// connections.
     pub(super) fn stop_serving(&mut self, cx: &mut Context<'_>) {
         // A server whose disk is stuck will not serve again soon.
         let may_hold = !self.peer.is_held_up();
@@ -52,8 +54,8 @@ impl Member {
         }
     }
 
-    /// It waits if the tree is about to be reloaded, or may be empty only because this server has lost or never kept its data.
-    /// Clients would conclude that their nodes were deleted.
+    /// It waits if the tree is about to be reloaded, or may be empty only because this server has
+    /// lost or never kept its data. Clients would conclude that their nodes were deleted.
     pub(super) fn begin_read_only_if_due(&mut self, cx: &mut Context<'_>) {
         let (peer, retry_ms) = (&self.peer, self.settings.tick_ms);
         let has_data = self.committed > Zxid::ZERO || peer.config().is_voter(peer.my_id());
@@ -65,17 +67,19 @@ impl Member {
         );
     }
 
-    /// Closes the connections of clients whose sessions may soon end, because the leader has long heard nothing of them.
-    /// Suppose server 1 is cut off while the others go on. Its clients are answered, but they must find another server
-    /// before their timeout. They have a third of it for that. The same goes for a leader that hears no quorum.
+    /// Closes the connections of clients whose sessions may soon end, because the leader has long
+    /// heard nothing of them. Suppose server 1 is cut off while the others go on. Its clients are
+    /// answered, but they must find another server before their timeout. They have a third of it
+    /// for that. The same goes for a leader that hears no quorum.
     pub(super) fn close_unheard(&mut self, cx: &mut Context<'_>) {
         for connection in self.take_unheard(cx.clock.now) {
             cx.work(Work::Close(connection));
         }
     }
 
-    /// The connections to close if the tick for [`close_unheard`](Self::close_unheard) is late. A tick waits for a whole batch of
-    /// messages, because it judges other servers by their silence. The lease cannot wait.
+    /// The connections to close if the tick for [`close_unheard`](Self::close_unheard) is late. A
+    /// tick waits for a whole batch of messages, because it judges other servers by their silence.
+    /// The lease cannot wait.
     pub(crate) fn take_unheard_if_late(&mut self, now: Time) -> Vec<ConnectionId> {
         if self.unheard_deadline().is_none_or(|due| now <= due) {
             return Vec::new();
@@ -102,8 +106,8 @@ impl Member {
         late
     }
 
-    /// The time for the next [`close_unheard`](Self::close_unheard). The peer's ticks are not enough: on a learner, every
-    /// event postpones them.
+    /// The time for the next [`close_unheard`](Self::close_unheard). The peer's ticks are not
+    /// enough: on a learner, every event postpones them.
     pub(super) fn unheard_deadline(&self) -> Option<Time> {
         let shortest_ms = unheard_ms(self.settings.min_session_timeout_ms);
         let first = self.peer.leader_heard_at().after(shortest_ms);
@@ -114,21 +118,24 @@ impl Member {
         has_clients.then_some(first.max(again))
     }
 
-    /// The connections on which pings may still be answered. Those of a read-only server need no lease.
+    /// The connections on which pings may still be answered. Those of a read-only server need no
+    /// lease.
     fn open_connections(&self) -> impl Iterator<Item = &Connections> {
         let dismissed = self.service.dismissed().into_iter();
         dismissed.chain((!self.is_read_only()).then_some(&self.connections))
     }
 
-    /// This server's history is replaced, or has a gap. Closes the connections of all clients with a session: what they
-    /// saw, which of their requests were done, and whether they have moved is no longer known.
+    /// This server's history is replaced, or has a gap. Closes the connections of all clients with
+    /// a session: what they saw, which of their requests were done, and whether they have moved is
+    /// no longer known.
     pub(super) fn close_known_clients(&mut self, cx: &mut Context<'_>) {
         self.close(cx, self.connections.select(|_| true));
         self.close_returning(cx);
         self.local.forget_upgrading();
     }
 
-    /// Closes the connections of all clients that have come back with a session, and wait for their handshake.
+    /// Closes the connections of all clients that have come back with a session, and wait for their
+    /// handshake.
     fn close_returning(&mut self, cx: &mut Context<'_>) {
         self.close(cx, self.service.returning(|it| it != SessionId(0)));
         self.close(cx, self.connections.all_reconnecting());
@@ -136,8 +143,9 @@ impl Member {
 
     /// There is a leader again, and all of its history is applied: lets the clients go on.
     pub(super) fn resume(&mut self, cx: &mut Context<'_>) {
-        // A handshake takes the session from any other server, so a stale one must be closed. Only recorded moves
-        // reveal that it is stale, and the leader of a skipped epoch may not have recorded them.
+        // A handshake takes the session from any other server, so a stale one must be closed. Only
+        // recorded moves reveal that it is stale, and the leader of a skipped epoch may not have
+        // recorded them.
         let (epoch, lost) = (self.peer.current_epoch(), self.service.lost_epoch());
         if !self.service.period().records_moves || lost.is_some_and(|lost| epoch > lost.next()) {
             self.close_returning(cx);
@@ -158,8 +166,8 @@ impl Member {
         for connection in self.connections.all_reconnecting() {
             self.ask_for_session(cx, connection);
         }
-        // This comes before the unanswered requests: a client that has reconnected no longer waits for those of its old
-        // connection.
+        // This comes before the unanswered requests: a client that has reconnected no longer waits
+        // for those of its old connection.
         for (connection, request) in arrivals {
             self.connect(cx, connection, request);
         }
@@ -184,7 +192,8 @@ impl Member {
     }
 }
 
-/// The longest silence of the leader during which a client with this timeout stays connected, in ms.
+/// The longest silence of the leader during which a client with this timeout stays connected, in
+/// ms.
 fn unheard_ms(timeout_ms: i32) -> u64 {
     u64::try_from(timeout_ms).unwrap_or(0) * 2 / 3
 }

@@ -29,13 +29,16 @@ pub(super) struct Leading {
     pub(super) sessions: SessionTracker,
     pub(super) prep: Prep,
     digests: Digests,
-    /// The questions, each with the zxid that must be committed and the round of pings that must be answered first.
+    /// The questions, each with the zxid that must be committed and the round of pings that must be
+    /// answered first.
     questions: VecDeque<(Zxid, u64, Question)>,
     pub(super) moves: SessionMoves,
-    /// Syncs of Apache's learners. Those match each answer with the oldest write or sync that they have forwarded. So a
-    /// sync must be answered right after the commit of this zxid, before the next commit goes out.
+    /// Syncs of Apache's learners. Those match each answer with the oldest write or sync that they
+    /// have forwarded. So a sync must be answered right after the commit of this zxid, before the
+    /// next commit goes out.
     apache_syncs: VecDeque<(Zxid, LinkId)>,
-    /// Set while more sessions have expired than one tick may end. Otherwise they are checked with each ping.
+    /// Set while more sessions have expired than one tick may end. Otherwise they are checked with
+    /// each ping.
     sessions_due: Option<Time>,
     containers_due: Time,
     /// Where the next scan for expired containers begins.
@@ -93,7 +96,8 @@ impl Member {
         };
         self.service.begin(period, Some(Box::new(leading)));
         self.follow_tree_limit();
-        // Delete the nodes of sessions that no longer exist, in case a server of another make has left some.
+        // Delete the nodes of sessions that no longer exist, in case a server of another make has
+        // left some.
         let owners = cx.replica.tree().ephemeral_owners();
         let dead: Vec<SessionId> = owners
             .filter(|owner| !cx.replica.sessions().contains_key(owner))
@@ -105,8 +109,9 @@ impl Member {
 
     /// Ends expired sessions, and deletes expired containers and TTL nodes.
     pub(super) fn leader_tick(&mut self, cx: &mut Context<'_>) {
-        // A session only expires once a quorum has reported which clients it heard from. Otherwise the leader could
-        // propose its end while the network stalls, and that would take effect when the network recovers.
+        // A session only expires once a quorum has reported which clients it heard from. Otherwise
+        // the leader could propose its end while the network stalls, and that would take effect
+        // when the network recovers.
         let sessions_known_until = match mutant!(PauseEndsSessions) {
             true => cx.clock.now,
             false => self.sessions_known_until(cx.clock.now),
@@ -164,8 +169,9 @@ impl Member {
 
     /// Begins to end some of the sessions that a restore has named. Returns their number.
     ///
-    /// One with ephemeral nodes may hold a lock, which a client that is cut off trusts until its timeout. So it is not closed. The record of
-    /// a move disconnects its client, which may not come back, and the session expires like any other.
+    /// One with ephemeral nodes may hold a lock, which a client that is cut off trusts until its
+    /// timeout. So it is not closed. The record of a move disconnects its client, which may not
+    /// come back, and the session expires like any other.
     fn evict_sessions(&mut self, cx: &mut Context<'_>) -> usize {
         let mut count = 0;
         while count < limits::NODES_PER_TICK
@@ -190,16 +196,17 @@ impl Member {
         count
     }
 
-    /// Up to this time, a quorum has reported which clients it heard from. That is at least two ping intervals ago,
-    /// even if this server is a quorum by itself, because leases are dated that far ahead.
+    /// Up to this time, a quorum has reported which clients it heard from. That is at least two
+    /// ping intervals ago, even if this server is a quorum by itself, because leases are dated that
+    /// far ahead.
     fn sessions_known_until(&self, now: Time) -> Time {
         let answered = self.peer.sessions_known_until();
         let reported = answered.0.saturating_sub(self.uncollected_ms());
         Time(reported.min(now.0.saturating_sub(2 * self.peer.beat_ms())))
     }
 
-    /// A learner collects the clients that it has heard only now and then. So its answer to a ping may lack those of the
-    /// last milliseconds, this many at most.
+    /// A learner collects the clients that it has heard only now and then. So its answer to a ping
+    /// may lack those of the last milliseconds, this many at most.
     fn uncollected_ms(&self) -> u64 {
         self.hearing_ms() + self.peer.beat_ms()
     }
@@ -210,8 +217,9 @@ impl Member {
         self.run(cx);
     }
 
-    /// Checks a request, and proposes what comes of it. Does nothing if this epoch has no zxid left, or if the leader
-    /// accepts nothing more because it is about to hand over. The client finds out when its connection closes.
+    /// Checks a request, and proposes what comes of it. Does nothing if this epoch has no zxid
+    /// left, or if the leader accepts nothing more because it is about to hand over. The client
+    /// finds out when its connection closes.
     pub(super) fn propose(
         &mut self,
         cx: &mut Context<'_>,
@@ -279,7 +287,8 @@ impl Member {
             return self.answer_later(cx, Question::Sync(link));
         }
         if op == OpCode::Sync {
-            // A leader that hands over drops writes. The client would get this answer in place of theirs.
+            // A leader that hands over drops writes. The client would get this answer in place of
+            // theirs.
             if self.peer.next_zxid().is_some() {
                 leading.apache_syncs.push_back((last, link));
             }
@@ -319,8 +328,8 @@ impl Member {
         }
     }
 
-    /// A client has reconnected with its session, to a learner or to this server. Notes that it is alive. The rest
-    /// happens in [`begin_move`](Self::begin_move), when it is its turn.
+    /// A client has reconnected with its session, to a learner or to this server. Notes that it is
+    /// alive. The rest happens in [`begin_move`](Self::begin_move), when it is its turn.
     pub(super) fn client_moved(&mut self, now: Time, wanted: SessionTimeout, question: Question) {
         let now = self.session_time(now);
         if let Some(leading) = self.service.leading() {
@@ -331,8 +340,8 @@ impl Member {
         }
     }
 
-    /// Begins the next move that is due, and returns false if there is none. The peer must have processed all earlier
-    /// proposals, because the record of the move needs the next zxid.
+    /// Begins the next move that is due, and returns false if there is none. The peer must have
+    /// processed all earlier proposals, because the record of the move needs the next zxid.
     pub(super) fn begin_move(&mut self, cx: &mut Context<'_>) -> bool {
         let next = self.service.leading().and_then(|it| it.moves.next());
         let Some((wanted, question)) = next else {
@@ -344,10 +353,10 @@ impl Member {
         true
     }
 
-    /// Makes the server that the client has come to the owner of its session, and proposes the record of the move. The
-    /// client is answered later. The session is certain to be alive only when no earlier proposal can end it any more,
-    /// and certain to be dead only when its end is committed. A leader that is about to hand over does not answer; the
-    /// next one will be asked.
+    /// Makes the server that the client has come to the owner of its session, and proposes the
+    /// record of the move. The client is answered later. The session is certain to be alive only
+    /// when no earlier proposal can end it any more, and certain to be dead only when its end is
+    /// committed. A leader that is about to hand over does not answer; the next one will be asked.
     fn move_session(&mut self, cx: &mut Context<'_>, wanted: SessionTimeout, question: Question) {
         let SessionTimeout {
             session,

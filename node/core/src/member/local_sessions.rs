@@ -1,4 +1,5 @@
-//! Sessions that only this server knows (docs/reference/protocol.md §2.10). Their beginning and their end are no transactions.
+//! Sessions that only this server knows (docs/reference/protocol.md §2.10). Their beginning and
+//! their end are no transactions.
 //!
 //! ```text
 //!   handshake ──► local ──a request needs more──► upgrading ──createSession is committed──► global
@@ -6,8 +7,9 @@
 //!                   └──── the next epoch lacks it ────┘
 //! ```
 //!
-//! A client that reconnects is revalidated like any other. The leader does not know the session, but it answers only after
-//! the writes of the old connection. So they cannot be mistaken for those of the new one.
+//! A client that reconnects is revalidated like any other. The leader does not know the session,
+//! but it answers only after the writes of the old connection. So they cannot be mistaken for those
+//! of the new one.
 
 use std::collections::BTreeSet;
 
@@ -35,8 +37,9 @@ pub(super) struct LocalSessions {
     sweep_at: Time,
 }
 
-/// The leader's attitude to writes of local sessions. One without `localSessionsEnabled` would tell their clients that they have
-/// expired, which happens while the key is rolled out. So a session that writes is upgraded, unless the leader has approved.
+/// The leader's attitude to writes of local sessions. One without `localSessionsEnabled` would tell
+/// their clients that they have expired, which happens while the key is rolled out. So a session
+/// that writes is upgraded, unless the leader has approved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Approval {
     /// It was sent a write of this unused session, which must fail in one way or another.
@@ -65,7 +68,8 @@ impl LocalSessions {
         self.upgrading.contains(&session)
     }
 
-    /// Extends the life of a session that is listed here. Returns true if the leader need not hear of it.
+    /// Extends the life of a session that is listed here. Returns true if the leader need not hear
+    /// of it.
     pub(super) fn touch(&mut self, now: Time, heard: SessionTimeout) -> bool {
         self.tracker.touch(now, heard, Owner::Local);
         self.contains(heard.session) && !self.is_upgrading(heard.session)
@@ -89,7 +93,8 @@ impl LocalSessions {
                 self.remove(session);
                 return true;
             }
-            // This is how Apache's leaders refuse an ephemeral node. Their learners correct the code, too.
+            // This is how Apache's leaders refuse an ephemeral node. Their learners correct the
+            // code, too.
             Txn::Error { code } if *code == expired && self.contains(session) => {
                 *code = ErrorCode::EPHEMERAL_ON_LOCAL_SESSION.0;
             }
@@ -98,14 +103,16 @@ impl LocalSessions {
         false
     }
 
-    /// Drops the sessions whose upgrade may have been committed unseen. They may have ended since, and must not begin again.
+    /// Drops the sessions whose upgrade may have been committed unseen. They may have ended since,
+    /// and must not begin again.
     pub(super) fn forget_upgrading(&mut self) {
         for session in std::mem::take(&mut self.upgrading) {
             self.tracker.remove(session);
         }
     }
 
-    /// Notes that the upgrades in flight were lost with their leader. The requests behind them will ask again.
+    /// Notes that the upgrades in flight were lost with their leader. The requests behind them will
+    /// ask again.
     pub(super) fn cancel_upgrades(&mut self) {
         if !mutant!(UpgradeLost) {
             self.upgrading.clear();
@@ -146,7 +153,8 @@ impl Member {
         self.send_to_leader(cx, request);
     }
 
-    /// Prepares for a request of a local session. Returns true if that is all, and the leader does not get it.
+    /// Prepares for a request of a local session. Returns true if that is all, and the leader does
+    /// not get it.
     pub(super) fn serve_locally(
         &mut self,
         cx: &mut Context<'_>,
@@ -174,7 +182,8 @@ impl Member {
         let decoded = || Request::decode(request.op, request.body.clone());
         match request.op {
             OpCode::Sync => false,
-            // Only the leader can put the end of a session behind its writes, and notice that a restore is abandoned.
+            // Only the leader can put the end of a session behind its writes, and notice that a
+            // restore is abandoned.
             OpCode::CloseSession | OpCode::Restore => true,
             _ if decoded().is_ok_and(|request| creates_ephemeral(&request)) => {
                 self.policy.sessions == SessionKind::Upgradable

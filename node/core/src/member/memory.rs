@@ -1,4 +1,5 @@
-//! The limit on tree and sessions. The leader refuses writes (`prep/room`), and each member refuses its own new sessions.
+//! The limit on tree and sessions. The leader refuses writes (`prep/room`), and each member refuses
+//! its own new sessions.
 
 use super::Member;
 use crate::budget::{self, SESSION_BYTES};
@@ -10,15 +11,16 @@ impl Member {
         self.peer.limit_memory(history, tree);
     }
 
-    /// Gives the leader's checks the smallest voter's limit. That is too much work for each write, and each tick is often enough.
+    /// Gives the leader's checks the smallest voter's limit. That is too much work for each write,
+    /// and each tick is often enough.
     pub(super) fn follow_tree_limit(&mut self) {
         if let Some(leading) = self.service.leading() {
             leading.prep.limit_tree(self.peer.tree_limit());
         }
     }
 
-    /// False only if the reserve is used up, and the sessions themselves are many. A full tree alone must not keep out those who
-    /// come to clean it up.
+    /// False only if the reserve is used up, and the sessions themselves are many. A full tree
+    /// alone must not keep out those who come to clean it up.
     pub(super) fn has_room_for_session(&self, replica: &Replica) -> bool {
         self.peer.tree_limit().is_none_or(|limit| {
             let (local, reserve) = (

@@ -1,8 +1,9 @@
-//! One server of an ensemble: a [`Peer`] that agrees with the others on the order of transactions, the leader's checks,
-//! the sessions, and the clients that wait for answers.
+//! One server of an ensemble: a [`Peer`] that agrees with the others on the order of transactions,
+//! the leader's checks, the sessions, and the clients that wait for answers.
 //!
-//! The replica is not part of it, because readers share it. [`Member::step`] may look at the replica, but changes to it
-//! come out as [`Work`]. The caller performs that in order, many pieces at a time ([`work`]).
+//! The replica is not part of it, because readers share it. [`Member::step`] may look at the
+//! replica, but changes to it come out as [`Work`]. The caller performs that in order, many pieces
+//! at a time ([`work`]).
 
 mod connect;
 mod connections;
@@ -55,8 +56,9 @@ use service::{Mode, Period, Service};
 pub use settings::{ClientPolicy, MemberSettings, SessionKind};
 use work::Work;
 
-/// The ensemble's configuration in a tree. The peer must be given it with any history that it did not build up itself:
-/// one read from disk, or received as a snapshot. `None` if a client has overwritten the node.
+/// The ensemble's configuration in a tree. The peer must be given it with any history that it did
+/// not build up itself: one read from disk, or received as a snapshot. `None` if a client has
+/// overwritten the node.
 #[must_use]
 pub fn config_in(tree: &DataTree) -> Option<QuorumConfig> {
     let node = tree.get(path::CONFIG)?;
@@ -259,7 +261,8 @@ impl Member {
         self.pipeline.len()
     }
 
-    /// False once this server has closed the connection. It drops the requests that still come from there.
+    /// False once this server has closed the connection. It drops the requests that still come from
+    /// there.
     #[must_use]
     pub fn has_connection(&self, connection: ConnectionId) -> bool {
         self.connections.contains(connection)
@@ -361,8 +364,8 @@ impl Member {
     /// Passes on an order to the world, with its consequences for clients.
     fn effect(&mut self, cx: &mut Context<'_>, effect: Effect) {
         match &effect {
-            // A vote may bring a configuration before its transaction is applied. Reads that wait behind earlier writes
-            // must not see it. The first version has no transaction.
+            // A vote may bring a configuration before its transaction is applied. Reads that wait
+            // behind earlier writes must not see it. The first version has no transaction.
             Effect::SaveConfig(config)
                 if config.version > self.committed && config.version.counter() != 0 => {}
             Effect::SaveConfig(config) => cx.work(Work::SetConfig {
@@ -390,8 +393,9 @@ impl Member {
         cx.out.actions.push(Action::Log(command));
     }
 
-    /// If the log does not end where the peer wanted, the replica was loaded again with all of it. No commit follows for those
-    /// transactions, so they answer no request, fire no watch and show no move.
+    /// If the log does not end where the peer wanted, the replica was loaded again with all of it.
+    /// No commit follows for those transactions, so they answer no request, fire no watch and show
+    /// no move.
     fn truncated(&mut self, cx: &mut Context<'_>, end: Zxid) {
         if end != self.peer.last_logged() {
             self.close_known_clients(cx);
@@ -481,7 +485,8 @@ impl Member {
             self.closed(connection);
         }
         if moves && (!self.is_serving() || self.connections.note_move(session)) {
-            // Its client has abandoned the handshakes that wait here, and they must not take the session back.
+            // Its client has abandoned the handshakes that wait here, and they must not take the
+            // session back.
             self.close(cx, self.service.returning(|it| it == session));
             self.close(cx, self.connections.reconnecting(session));
         }

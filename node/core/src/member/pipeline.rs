@@ -11,7 +11,8 @@ use crate::proto::client::OpCode;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::SessionId;
 
-/// The number of a request in the pipeline, which is never used again. Clients may use a number twice.
+/// The number of a request in the pipeline, which is never used again. Clients may use a number
+/// twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place(u64);
 
@@ -24,7 +25,8 @@ pub(super) struct Pending {
     pub(super) connection: Option<ConnectionId>,
     /// The request, in case it has to be sent to another leader.
     pub(super) request: WriteRequest,
-    /// True if the leader has answered this `sync`, or lacks this operation. Then only earlier requests hold it up.
+    /// True if the leader has answered this `sync`, or lacks this operation. Then only earlier
+    /// requests hold it up.
     pub(super) answered: bool,
     /// The number of leaders that have had it.
     pub(super) leaders: u8,
@@ -74,9 +76,10 @@ impl Pipeline {
         self.len
     }
 
-    /// Takes the request that this commit answers, if it came from this server, and the syncs before it. A sync that is
-    /// still unanswered there has lost its answer with a leader, but everything that it waited for is applied. Requests
-    /// of closed connections may never be committed, so they do not hold up those of the next connection.
+    /// Takes the request that this commit answers, if it came from this server, and the syncs
+    /// before it. A sync that is still unanswered there has lost its answer with a leader, but
+    /// everything that it waited for is applied. Requests of closed connections may never be
+    /// committed, so they do not hold up those of the next connection.
     pub(super) fn committed(
         &mut self,
         session: SessionId,
@@ -102,8 +105,9 @@ impl Pipeline {
             self.len -= place + 1;
             found = queue.pop_front();
         }
-        // While a closed connection's requests are being committed, the rest of them stay. Apache's leaders accept the next
-        // connection before that, and its requests may have the same numbers.
+        // While a closed connection's requests are being committed, the rest of them stay. Apache's
+        // leaders accept the next connection before that, and its requests may have the same
+        // numbers.
         if found.is_none() || queue.is_empty() {
             self.forget_abandoned(session);
         }
@@ -133,7 +137,8 @@ impl Pipeline {
         }
     }
 
-    /// Marks a sync as answered by the leader. It may be gone: a write behind it has answered it, too.
+    /// Marks a sync as answered by the leader. It may be gone: a write behind it has answered it,
+    /// too.
     pub(super) fn answer(&mut self, session: SessionId, place: Place) {
         let mut queue = self.sessions.get_mut(&session).into_iter().flatten();
         if let Some(pending) = queue.find(|pending| pending.place == place) {
@@ -152,7 +157,8 @@ impl Pipeline {
         Some(pending)
     }
 
-    /// Takes all requests of open connections, in order for each session, to send them to another leader.
+    /// Takes all requests of open connections, in order for each session, to send them to another
+    /// leader.
     pub(super) fn take_all(&mut self) -> impl Iterator<Item = Pending> + use<> {
         self.len = 0;
         let all = std::mem::take(&mut self.sessions).into_values().flatten();
@@ -172,8 +178,8 @@ impl Pipeline {
     }
 }
 
-/// True if a commit of this operation may answer such a request. Failed requests are committed as errors, the steps of a
-/// restore as ordinary writes, and ClickHouse's writes as multis.
+/// True if a commit of this operation may answer such a request. Failed requests are committed as
+/// errors, the steps of a restore as ordinary writes, and ClickHouse's writes as multis.
 fn may_answer(op: i32, pending: OpCode) -> bool {
     op == pending as i32
         || pending == OpCode::Restore

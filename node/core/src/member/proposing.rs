@@ -27,7 +27,8 @@ pub struct ProposalOptions {
 }
 
 impl ProposalOptions {
-    /// Adds the identity of all SASL users to those that a learner has sent. Apache's learners do not know it.
+    /// Adds the identity of all SASL users to those that a learner has sent. Apache's learners do
+    /// not know it.
     pub(super) fn complete(&self, ids: Arc<[Id]>) -> Arc<[Id]> {
         let has = |scheme| ids.iter().any(|id| id.scheme == scheme);
         match &self.any_sasl_user {
@@ -58,7 +59,8 @@ impl Member {
         self
     }
 
-    /// Records the user of a session before its first write. For a request of anybody else, proposes an error and returns false.
+    /// Records the user of a session before its first write. For a request of anybody else,
+    /// proposes an error and returns false.
     pub(super) fn keeps_binding(
         &mut self,
         cx: &mut Context<'_>,

@@ -41,8 +41,8 @@ impl Member {
         }
     }
 
-    /// Passes a client's request to the leader, if there is one. `leaders` is the number of leaders that have had it
-    /// before.
+    /// Passes a client's request to the leader, if there is one. `leaders` is the number of leaders
+    /// that have had it before.
     pub(super) fn submit(
         &mut self,
         cx: &mut Context<'_>,
@@ -124,7 +124,8 @@ impl Member {
     }
 }
 
-/// False for a request that a site must not make. That one goes to the peer, which ends the connection.
+/// False for a request that a site must not make. That one goes to the peer, which ends the
+/// connection.
 #[inline]
 pub(super) fn may_pass(link: LinkId, request: &ForwardedRequest) -> bool {
     !link.is_of_site() || !changes_membership(request.op, &request.body) || mutant!(SitesAreTrusted)

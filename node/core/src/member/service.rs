@@ -1,4 +1,5 @@
-//! How a member serves its clients. This keeps the state, and returns what the member must do to them.
+//! How a member serves its clients. This keeps the state, and returns what the member must do to
+//! them.
 //!
 //! ```text
 //!      ┌───────────────────────────── the leader is lost ◄─────────────────────────────┐
@@ -9,10 +10,12 @@
 //!    └── an election begins, if allowed ──► ReadOnlyDue ──it takes long──► ReadOnly
 //! ```
 //!
-//! From the loss of a leader until the next one serves, clients are [held](super::leaderless) for a while.
+//! From the loss of a leader until the next one serves, clients are [held](super::leaderless) for a
+//! while.
 //!
-//! In read-only mode (docs/reference/protocol.md §2.12) all sessions are local. A global one is never answered, because the other servers
-//! may end it and give its locks away. That mode does not count as serving, and its clients are gone before the replica changes.
+//! In read-only mode (docs/reference/protocol.md §2.12) all sessions are local. A global one is
+//! never answered, because the other servers may end it and give its locks away. That mode does not
+//! count as serving, and its clients are gone before the replica changes.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,8 +27,9 @@ use crate::proto::client::ConnectRequest;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::{Epoch, SessionId, Time};
 
-/// The longest time that a connection waits for a leader, in ms. If a third of the session timeout is shorter, that
-/// applies instead: a client gives up its server after two thirds, and other servers may already be serving.
+/// The longest time that a connection waits for a leader, in ms. If a third of the session timeout
+/// is shorter, that applies instead: a client gives up its server after two thirds, and other
+/// servers may already be serving.
 pub const HOLD_MS: u64 = 2_000;
 
 /// The state of serving clients; see the module.
@@ -68,7 +72,8 @@ struct Held {
     due: BTreeMap<Time, Vec<ConnectionId>>,
     /// Handshakes that arrived while there was no leader.
     arrivals: BTreeMap<ConnectionId, ConnectRequest>,
-    /// Connections that [`Work::CloseAll`] has yet to close. The work before it can take longer than the lease.
+    /// Connections that [`Work::CloseAll`] has yet to close. The work before it can take longer
+    /// than the lease.
     dismissed: Connections,
 }
 
@@ -126,7 +131,8 @@ impl Service {
         }
     }
 
-    /// Begins read-only mode if it is due. If `may_begin` forbids that, asks again after `retry_ms`.
+    /// Begins read-only mode if it is due. If `may_begin` forbids that, asks again after
+    /// `retry_ms`.
     pub(super) fn begin_read_only(
         &mut self,
         now: Time,
@@ -152,7 +158,8 @@ impl Service {
         has_readers.then_some(Work::CloseAll)
     }
 
-    /// The leader is lost. If clients were served, holds them or takes them all out of `connections`.
+    /// The leader is lost. If clients were served, holds them or takes them all out of
+    /// `connections`.
     pub(super) fn stop(
         &mut self,
         now: Time,
@@ -178,9 +185,10 @@ impl Service {
         Some(Work::Hold)
     }
 
-    /// Takes a handshake while there is no leader. If this server had one just now, the client waits as long as the
-    /// others do. Otherwise its connection is closed. So is that of a client with a session, if the last leader recorded
-    /// no moves: this server would not learn that the client has gone on to another one.
+    /// Takes a handshake while there is no leader. If this server had one just now, the client
+    /// waits as long as the others do. Otherwise its connection is closed. So is that of a client
+    /// with a session, if the last leader recorded no moves: this server would not learn that the
+    /// client has gone on to another one.
     pub(super) fn hold(
         &mut self,
         now: Time,

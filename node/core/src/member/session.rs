@@ -1,5 +1,5 @@
-//! Sessions: their ids and passwords (docs/reference/protocol.md §1.3), and the leader's tracker that expires them
-//! (docs/reference/protocol.md §2.10).
+//! Sessions: their ids and passwords (docs/reference/protocol.md §1.3), and the leader's tracker
+//! that expires them (docs/reference/protocol.md §2.10).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
@@ -17,7 +17,8 @@ use crate::zxid::{ServerId, SessionId, Time};
 /// How long to remember the last report of a learner, in ms: longer than any usual session timeout.
 const REPORTS_KEPT_MS: u64 = 3_600_000;
 
-/// The secret that all servers of an ensemble share, and nobody else knows. Session passwords are derived from it.
+/// The secret that all servers of an ensemble share, and nobody else knows. Session passwords are
+/// derived from it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Secret([u8; 16]);
 
@@ -29,8 +30,9 @@ impl Secret {
         Self(std::array::from_fn(|n| digest[n]))
     }
 
-    /// The password to give to a client with the certificate of `owner`, instead of the session's own. It is of no use with another
-    /// certificate, or without one. `None` if the session's password is not derived from a secret, so that anybody can compute it.
+    /// The password to give to a client with the certificate of `owner`, instead of the session's
+    /// own. It is of no use with another certificate, or without one. `None` if the session's
+    /// password is not derived from a secret, so that anybody can compute it.
     #[must_use]
     pub fn bound_password(self, session: SessionId, owner: &str) -> Option<[u8; 16]> {
         let mut hasher = SipHasher24::new_with_key(&self.password(session));
@@ -57,12 +59,13 @@ impl std::fmt::Debug for Secret {
     }
 }
 
-/// Marks a session id whose password is derived from the ensemble's secret. This is the highest bit of the time in the
-/// id. Apache's servers count that time from the boot of their machine, so they only set this bit after 17 years.
+/// Marks a session id whose password is derived from the ensemble's secret. This is the highest bit
+/// of the time in the id. Apache's servers count that time from the boot of their machine, so they
+/// only set this bit after 17 years.
 const BY_SECRET: i64 = 1 << 55;
 
-/// Allocates session ids: the server's id in the top byte, then the time of its start, then a counter. Also knows the
-/// password of each session, so that a client may reconnect to any server.
+/// Allocates session ids: the server's id in the top byte, then the time of its start, then a
+/// counter. Also knows the password of each session, so that a client may reconnect to any server.
 #[derive(Clone, Debug)]
 pub struct SessionIds {
     next: i64,
@@ -88,8 +91,8 @@ impl SessionIds {
         SessionId(id)
     }
 
-    /// The password of any session of the ensemble. `None` if it is derived from a secret that this server does not
-    /// have.
+    /// The password of any session of the ensemble. `None` if it is derived from a secret that this
+    /// server does not have.
     #[must_use]
     pub fn password(&self, session: SessionId) -> Option<[u8; 16]> {
         if session.0 & BY_SECRET == 0 {
@@ -105,8 +108,8 @@ pub(super) fn is_password(password: &[u8; 16], named: &[u8]) -> bool {
     named.len() == password.len() && pairs.fold(0, |all, (a, b)| all | (a ^ b)) == 0
 }
 
-/// How often a learner must collect the clients that it has heard from, in ms, so that the leader learns of them in
-/// time. Half a tick is enough, unless a session has a very short timeout.
+/// How often a learner must collect the clients that it has heard from, in ms, so that the leader
+/// learns of them in time. Half a tick is enough, unless a session has a very short timeout.
 #[must_use]
 pub fn hearing_ms(tick_ms: u64, shortest_timeout_ms: u64) -> u64 {
     (tick_ms / 2).min(shortest_timeout_ms / 4)
@@ -139,13 +142,15 @@ struct Tracked {
     due: Time,
     /// The same, rounded up.
     expires: Time,
-    /// The first server that reported the client. It only counts while there is no owner: a server that the client has
-    /// left may report it late.
+    /// The first server that reported the client. It only counts while there is no owner: a server
+    /// that the client has left may report it late.
     heard_by: Option<Owner>,
-    /// True if several servers have reported the client. Then any server may have it, unless there is an owner.
+    /// True if several servers have reported the client. Then any server may have it, unless there
+    /// is an owner.
     is_disputed: bool,
     owner: Option<Owner>,
-    /// The client waits for its session to begin, or to be moved. Until that is committed, it can say nothing.
+    /// The client waits for its session to begin, or to be moved. Until that is committed, it can
+    /// say nothing.
     waits: bool,
     /// True if a client has reconnected with it.
     has_moved: bool,
@@ -161,13 +166,15 @@ struct Report {
     arrived_at: Time,
 }
 
-/// The leader's list of all sessions. A session expires in the first step after its timeout, never earlier.
+/// The leader's list of all sessions. A session expires in the first step after its timeout, never
+/// earlier.
 ///
-/// Its clock stops while the leader's process is suspended. What clients sent in that time is still unread, or the
-/// servers that received it have yet to report it.
+/// Its clock stops while the leader's process is suspended. What clients sent in that time is still
+/// unread, or the servers that received it have yet to report it.
 ///
-/// A learner that is silent may hear its clients all the same. It lets them go in time for them to find another server
-/// within their timeout. So they have the full timeout from the learner's last report on.
+/// A learner that is silent may hear its clients all the same. It lets them go in time for them to
+/// find another server within their timeout. So they have the full timeout from the learner's last
+/// report on.
 #[derive(Clone, Debug)]
 pub struct SessionTracker {
     step_ms: u64,
@@ -181,7 +188,8 @@ pub struct SessionTracker {
 }
 
 impl SessionTracker {
-    /// Tracks `sessions`, each with its full timeout from `now` on. Those that end within `step_ms` expire together.
+    /// Tracks `sessions`, each with its full timeout from `now` on. Those that end within `step_ms`
+    /// expire together.
     pub fn new(
         now: Time,
         step_ms: u64,
@@ -234,7 +242,8 @@ impl SessionTracker {
         self.buckets.entry(expires).or_default().insert(session);
     }
 
-    /// Notes that a learner has reported which clients it has heard. Call [`touch`](Self::touch) for each of them.
+    /// Notes that a learner has reported which clients it has heard. Call [`touch`](Self::touch)
+    /// for each of them.
     pub fn reported(&mut self, now: Time, by: LinkId, asked_at: Time) {
         let report = Report {
             asked_at,
@@ -246,7 +255,8 @@ impl SessionTracker {
             .retain(|_, report| report.arrived_at.after(REPORTS_KEPT_MS) > now);
     }
 
-    /// Extends a session's life, because its client was heard from. `heard` says what is left of its timeout.
+    /// Extends a session's life, because its client was heard from. `heard` says what is left of
+    /// its timeout.
     pub fn touch(&mut self, now: Time, heard: SessionTimeout, by: Owner) {
         let SessionTimeout {
             session,
@@ -285,7 +295,8 @@ impl SessionTracker {
         }
     }
 
-    /// Refuses the session's writes and handshakes from now on. Returns its timeout in ms, if it is alive.
+    /// Refuses the session's writes and handshakes from now on. Returns its timeout in ms, if it is
+    /// alive.
     pub(crate) fn evict(&mut self, session: SessionId) -> Option<i32> {
         let tracked = self.sessions.get_mut(&session).filter(|it| !it.closing)?;
         tracked.is_evicted = true;
@@ -333,8 +344,8 @@ impl SessionTracker {
         }
     }
 
-    /// Makes `owner` the session's owner, because its client has reconnected there, perhaps with another timeout.
-    /// Returns false if the session is unknown, closing or evicted.
+    /// Makes `owner` the session's owner, because its client has reconnected there, perhaps with
+    /// another timeout. Returns false if the session is unknown, closing or evicted.
     pub fn revalidate(
         &mut self,
         now: Time,
@@ -355,7 +366,8 @@ impl SessionTracker {
         true
     }
 
-    /// The beginning or the move of a session is committed. Now its client is answered, and its timeout begins.
+    /// The beginning or the move of a session is committed. Now its client is answered, and its
+    /// timeout begins.
     pub fn answered(&mut self, now: Time, session: SessionId) {
         let tracked = self.sessions.get_mut(&session);
         if let Some(tracked) = tracked.filter(|tracked| !tracked.closing) {
@@ -383,8 +395,9 @@ impl SessionTracker {
         }
     }
 
-    /// The next session that has expired. Each is reported once, and stays alive until its end is proposed. A learner's
-    /// report may lack the clients that it has heard in the last `uncollected_ms`.
+    /// The next session that has expired. Each is reported once, and stays alive until its end is
+    /// proposed. A learner's report may lack the clients that it has heard in the last
+    /// `uncollected_ms`.
     pub fn next_expired(&mut self, now: Time, uncollected_ms: u64) -> Option<SessionId> {
         while let Some(mut bucket) = self.buckets.first_entry().filter(|b| *b.key() <= now) {
             let session = bucket.get_mut().pop_first();
@@ -408,7 +421,8 @@ impl SessionTracker {
         None
     }
 
-    /// True if the client's server has not reported on the whole timeout, and may still have the client.
+    /// True if the client's server has not reported on the whole timeout, and may still have the
+    /// client.
     fn may_be_heard(&self, now: Time, uncollected_ms: u64, tracked: &Tracked) -> bool {
         let leaves_doubt = |report: &Report| {
             let is_silent = report.asked_at >= tracked.due.after(uncollected_ms);

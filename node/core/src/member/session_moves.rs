@@ -1,14 +1,18 @@
-//! Moves of sessions from one server to another: one at a time, and each with a record in the history.
+//! Moves of sessions from one server to another: one at a time, and each with a record in the
+//! history.
 //!
-//! A server that loses its leader keeps its connections, and sends unanswered requests to the next leader. That is only
-//! safe if the client has not moved in the meantime. The new leader does not know which server a session belongs to, so
-//! it would take old requests from an abandoned connection for new ones. Therefore a move counts only once it is in the
-//! history, and every server closes its own connection of the session when it applies the record. The record also holds the
-//! timeout that the client has agreed to now, which the next leader must know. To servers of another make, it looks like
-//! the beginning of a session. They already know that session, and note its timeout.
+//! A server that loses its leader keeps its connections, and sends unanswered requests to the next
+//! leader. That is only safe if the client has not moved in the meantime. The new leader does not
+//! know which server a session belongs to, so it would take old requests from an abandoned
+//! connection for new ones. Therefore a move counts only once it is in the history, and every
+//! server closes its own connection of the session when it applies the record. The record also
+//! holds the timeout that the client has agreed to now, which the next leader must know. To servers
+//! of another make, it looks like the beginning of a session. They already know that session, and
+//! note its timeout.
 //!
-//! If a client calls server 1 and at almost the same moment server 2, server 1 must hear that it has the session before
-//! it applies the record of the move to server 2. Otherwise it would keep a connection that no record closes any more.
+//! If a client calls server 1 and at almost the same moment server 2, server 1 must hear that it
+//! has the session before it applies the record of the move to server 2. Otherwise it would keep a
+//! connection that no record closes any more.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -46,12 +50,14 @@ impl SessionMoves {
         self.moves.get(&session)?.front().copied()
     }
 
-    /// The move that has begun gets no record. So it fails, even if a session with this id begins before the answer.
+    /// The move that has begun gets no record. So it fails, even if a session with this id begins
+    /// before the answer.
     pub(super) fn refuse(&mut self, session: SessionId) {
         self.refused.insert(session);
     }
 
-    /// Ends the move that has begun, so that the next one of the session may begin. Returns false if it was refused.
+    /// Ends the move that has begun, so that the next one of the session may begin. Returns false
+    /// if it was refused.
     pub(super) fn finish(&mut self, session: SessionId) -> bool {
         if let Some(moves) = self.moves.get_mut(&session) {
             moves.pop_front();
@@ -82,9 +88,9 @@ pub fn is_record(entry: &TxnEntry) -> bool {
     entry.header.cxid == CXID && matches!(entry.txn, Txn::CreateSession { .. })
 }
 
-/// True if a transaction refuses a request that came after the record of a move. Nobody waits for its answer, because
-/// the record has closed the connection. Do not match it by its number: the client may have given the same number to a
-/// newer request.
+/// True if a transaction refuses a request that came after the record of a move. Nobody waits for
+/// its answer, because the record has closed the connection. Do not match it by its number: the
+/// client may have given the same number to a newer request.
 #[must_use]
 pub fn is_refusal(entry: &TxnEntry) -> bool {
     let moved = ErrorCode::SESSION_MOVED.0;

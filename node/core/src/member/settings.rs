@@ -21,7 +21,8 @@ pub struct MemberSettings {
     pub container_never_used_ms: i64,
     /// `reconfigEnabled`.
     pub reconfig_enabled: bool,
-    /// The fewest voters that a reconfiguration may leave: 1 if `standaloneEnabled` is false, otherwise 2.
+    /// The fewest voters that a reconfiguration may leave: 1 if `standaloneEnabled` is false,
+    /// otherwise 2.
     pub min_voters: usize,
 }
 

@@ -1,4 +1,5 @@
-//! Keeps track of the clients that were heard lately. Learners tell their leader, which ends the sessions of the others.
+//! Keeps track of the clients that were heard lately. Learners tell their leader, which ends the
+//! sessions of the others.
 
 use super::Member;
 use super::connections::Client;
@@ -28,8 +29,8 @@ impl Member {
         }
     }
 
-    /// Tells a new leader which clients have stayed here. Otherwise it would learn that only from their next pings, and
-    /// would not wait for them if this server fell silent before then.
+    /// Tells a new leader which clients have stayed here. Otherwise it would learn that only from
+    /// their next pings, and would not wait for them if this server fell silent before then.
     pub(super) fn touch_connected(&mut self, now: Time) {
         let established = self.connections.all_established();
         let clients = established.filter_map(|(_, id)| self.connections.client(id));
@@ -49,9 +50,9 @@ impl Member {
         }
     }
 
-    /// The sessions that were active since the last call, each with what is left of its timeout: the leader may have been
-    /// out of reach for long. One of Apache's leaders gets the whole timeout. It would take a shorter one even if another
-    /// server has heard the client since.
+    /// The sessions that were active since the last call, each with what is left of its timeout:
+    /// the leader may have been out of reach for long. One of Apache's leaders gets the whole
+    /// timeout. It would take a shorter one even if another server has heard the client since.
     pub(super) fn take_touched(&mut self, now: Time) -> Vec<SessionTimeout> {
         let now = self.session_time(now);
         let is_exact = self.service.period().records_moves;

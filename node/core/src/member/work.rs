@@ -1,7 +1,8 @@
 //! Changes to the replica and messages to clients, in the order in which they must happen.
 //!
-//! The caller has exclusive access to the replica and the watches while it performs work. So no reader can see a change
-//! before the watch event for it is in the queue of the reader's connection.
+//! The caller has exclusive access to the replica and the watches while it performs work. So no
+//! reader can see a change before the watch event for it is in the queue of the reader's
+//! connection.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -35,7 +36,8 @@ pub struct Waiter {
 pub enum Work {
     /// Apply a committed transaction, fire watches, and answer the client that waits for it.
     Apply {
-        /// The transaction. It is boxed, because every action of a member would be as large otherwise.
+        /// The transaction. It is boxed, because every action of a member would be as large
+        /// otherwise.
         entry: Box<TxnEntry>,
         /// The client of this server to answer, if there is one.
         waiting: Option<Waiter>,
@@ -75,7 +77,8 @@ pub enum Work {
     Close(ConnectionId),
     /// Report that a session's request has reached a limit.
     Reached(Limit, SessionId),
-    /// Report a handshake that is refused, because its client has seen a later transaction than this server.
+    /// Report a handshake that is refused, because its client has seen a later transaction than
+    /// this server.
     ClientIsAhead {
         /// The client's connection.
         connection: ConnectionId,
@@ -110,7 +113,8 @@ impl Work {
     }
 }
 
-/// The number of pieces at the front that change up to `most` nodes together. The last one may exceed that.
+/// The number of pieces at the front that change up to `most` nodes together. The last one may
+/// exceed that.
 pub(crate) fn fitting(all: &VecDeque<Work>, most: usize) -> usize {
     let mut changes = 0;
     let fitting = all.iter().take_while(|work| {
@@ -121,7 +125,8 @@ pub(crate) fn fitting(all: &VecDeque<Work>, most: usize) -> usize {
     fitting.count()
 }
 
-/// The connections to the clients, as work needs them. Everything must reach a connection in the order of these calls.
+/// The connections to the clients, as work needs them. Everything must reach a connection in the
+/// order of these calls.
 pub trait Clients {
     /// The identities of a connection. One that has ended has none.
     fn identities(&self, connection: ConnectionId) -> Arc<[Id]>;
@@ -139,8 +144,9 @@ pub trait Clients {
         replica: &Replica,
         result: &Result<Response, ErrorCode>,
     );
-    /// Answers the reads that the client has sent between that request and its next write. So they show what it has written, and
-    /// nothing that it writes later. Their watches miss the events of the first write, and get those of the second.
+    /// Answers the reads that the client has sent between that request and its next write. So they
+    /// show what it has written, and nothing that it writes later. Their watches miss the events of
+    /// the first write, and get those of the second.
     fn answer_reads(&mut self, _to: ConnectionId, _replica: &Replica, _watches: &mut WatchTable) {}
     /// Answers a handshake.
     fn connected(&mut self, to: ConnectionId, response: &ConnectResponse);
@@ -150,8 +156,9 @@ pub trait Clients {
     fn reached(&mut self, limit: Limit, session: SessionId);
     /// Reports a refused handshake; see [`Work::ClientIsAhead`].
     fn refused_as_ahead(&mut self, _connection: ConnectionId, _seen: Zxid, _here: Zxid) {}
-    /// Reports the digest that the leader `expected` after a transaction, and the one that was `found` here. A difference counts only
-    /// while the server serves. Until then the tree can be ahead, because Apache's snapshots may hold later transactions.
+    /// Reports the digest that the leader `expected` after a transaction, and the one that was
+    /// `found` here. A difference counts only while the server serves. Until then the tree can be
+    /// ahead, because Apache's snapshots may hold later transactions.
     fn digests(&mut self, _zxid: Zxid, _expected: i64, _found: i64) {}
     /// Stops serving: all requests but pings wait.
     fn hold(&mut self);
@@ -221,8 +228,9 @@ pub fn perform(
     }
 }
 
-/// Writes the configuration into its node. A reconfiguration fires watches by its transaction. But the first version is
-/// the start of an epoch and has no transaction, so its event is sent here, as `setWatches` would send it.
+/// Writes the configuration into its node. A reconfiguration fires watches by its transaction. But
+/// the first version is the start of an epoch and has no transaction, so its event is sent here, as
+/// `setWatches` would send it.
 fn set_config(
     text: &str,
     version: Zxid,
@@ -315,8 +323,8 @@ fn only_result(mut results: Vec<MultiResult>) -> Result<Response, ErrorCode> {
     }
 }
 
-/// Sends the watch events of a transaction, up to [`Clients::events_max`] and the related limits. Closes the connections
-/// that miss any.
+/// Sends the watch events of a transaction, up to [`Clients::events_max`] and the related limits.
+/// Closes the connections that miss any.
 fn notify(
     header: &TxnHeader,
     changes: &[Change],
@@ -378,7 +386,8 @@ fn notify(
 mod tests {
     use super::*;
 
-    /// Otherwise the other servers would hear nothing from a leader that has several large multis to apply.
+    /// Otherwise the other servers would hear nothing from a leader that has several large multis
+    /// to apply.
     #[test]
     fn many_changes_are_performed_in_parts() {
         let apply = |changes| Work::Apply {

@@ -1,9 +1,11 @@
 //! Tells a slow server from a dead one.
 //!
-//! Pings share their connection with everything else. Suppose leader 3 sends a proposal that takes four seconds on the wire. Server 1
-//! sees its bytes arrive, but gets no ping to answer, so the leader would hear nothing. And a server that flushes an epoch neither
-//! pings nor answers. In both cases it sends ALIVE. That only puts off the moment at which it is given up: it answers no round,
-//! and renews no lease. A frozen process sends none. `zab/learner/trickle` bounds how long a leader may be slow.
+//! Pings share their connection with everything else. Suppose leader 3 sends a proposal that takes
+//! four seconds on the wire. Server 1 sees its bytes arrive, but gets no ping to answer, so the
+//! leader would hear nothing. And a server that flushes an epoch neither pings nor answers. In both
+//! cases it sends ALIVE. That only puts off the moment at which it is given up: it answers no
+//! round, and renews no lease. A frozen process sends none. `zab/learner/trickle` bounds how long a
+//! leader may be slow.
 
 use super::{Peer, Role, Roles};
 use crate::peer::effect::{Leave, LinkId};
@@ -14,7 +16,8 @@ use crate::proto::quorum::Packet;
 use crate::zxid::ServerId;
 
 impl Peer {
-    /// The connections on which [`Packet::Alive`] is understood. A caller that waits for its disk cannot step the peer, and sends it itself.
+    /// The connections on which [`Packet::Alive`] is understood. A caller that waits for its disk
+    /// cannot step the peer, and sends it itself.
     #[must_use]
     pub fn links_for_alive(&self) -> Vec<LinkId> {
         self.roles.links_for_alive()
@@ -22,7 +25,8 @@ impl Peer {
 }
 
 impl Roles {
-    /// Bytes arrive without a ping. If they are the leader's, both it and this server's observers wait for that ping's effect.
+    /// Bytes arrive without a ping. If they are the leader's, both it and this server's observers
+    /// wait for that ping's effect.
     pub(super) fn pass_on_life(&self, cx: &mut Context<'_>, from: LinkId) {
         if matches!(&self.current, Role::Following(it) | Role::Observing(it) if it.link() == from) {
             for link in self.links_for_alive() {

@@ -1,8 +1,9 @@
 //! Brings a learner up to date that must not get a snapshot (docs/reference/protocol.md §4.5).
 //!
-//! Apache's servers keep their log when they get one. Suppose server 1 has logged up to 10, gets a snapshot of 50, and logs on
-//! from 51. Later it leads, and server 2 comes with 8. It gets 9, 10, 51 and so on, and serves without the rest. So such a learner
-//! gets every transaction that it lacks, or is refused.
+//! Apache's servers keep their log when they get one. Suppose server 1 has logged up to 10, gets a
+//! snapshot of 50, and logs on from 51. Later it leads, and server 2 comes with 8. It gets 9, 10,
+//! 51 and so on, and serves without the rest. So such a learner gets every transaction that it
+//! lacks, or is refused.
 
 use crate::limits;
 use crate::proto::quorum::{Packet, Proposal};
@@ -21,7 +22,8 @@ pub struct Backlog {
 /// The reason why a learner's connection must end before NEWLEADER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Stop {
-    /// It has got TRUNC. It would not log what follows that packet, so it gets the rest when it calls again.
+    /// It has got TRUNC. It would not log what follows that packet, so it gets the rest when it
+    /// calls again.
     #[error("it must first drop its uncommitted transactions after {0}")]
     Truncates(Zxid),
     /// The log does not have all transactions after this one.
@@ -39,8 +41,9 @@ impl Backlog {
         self.after
     }
 
-    /// Passes the packets to `put`. `log` yields the records from the last one up to [`after`](Self::after) on, or from an
-    /// earlier one, and may end at any time. `snapshots` has the zxids of this server's snapshot files.
+    /// Passes the packets to `put`. `log` yields the records from the last one up to
+    /// [`after`](Self::after) on, or from an earlier one, and may end at any time. `snapshots` has
+    /// the zxids of this server's snapshot files.
     pub fn packets(
         self,
         log: impl Iterator<Item = Proposal>,
@@ -99,8 +102,9 @@ impl Backlog {
     }
 }
 
-/// True if nothing is missing between two records of a log. Their zxids do not show if the end of an epoch is. But a log skips
-/// transactions only where a snapshot has stood in for them, and the oldest snapshots are purged first.
+/// True if nothing is missing between two records of a log. Their zxids do not show if the end of
+/// an epoch is. But a log skips transactions only where a snapshot has stood in for them, and the
+/// oldest snapshots are purged first.
 fn is_unbroken(last: Zxid, next: Zxid, snapshots: &[Zxid]) -> bool {
     let newest_before = || snapshots.iter().filter(|it| **it < next).max();
     next.0 == last.0 + 1 || next.follows(last) && newest_before().is_some_and(|it| *it <= last)

@@ -1,4 +1,5 @@
-//! The proposals and commits that have arrived together. A learner that only follows takes them in one step.
+//! The proposals and commits that have arrived together. A learner that only follows takes them in
+//! one step.
 
 use super::{Peer, Role, Roles};
 use crate::limits;
@@ -8,8 +9,8 @@ use crate::peer::zab::relay::Relay;
 use crate::proto::quorum::Packet;
 
 impl Peer {
-    /// Makes one input of the next packets of a link: a batch if possible, and otherwise the first alone.
-    /// It must be the peer's next input.
+    /// Makes one input of the next packets of a link: a batch if possible, and otherwise the first
+    /// alone. It must be the peer's next input.
     pub fn next_input(
         &self,
         link: LinkId,
@@ -31,8 +32,8 @@ impl Peer {
         Some(Input::Batch { link, packets })
     }
 
-    /// An observer master looks at each packet, and so does a server that waits for its vote. Large transactions are committed
-    /// one by one, because each can take milliseconds to decode.
+    /// An observer master looks at each packet, and so does a server that waits for its vote. Large
+    /// transactions are committed one by one, because each can take milliseconds to decode.
     fn takes_batches_of(&self, link: LinkId) -> bool {
         let (Role::Following(learner) | Role::Observing(learner)) = &self.roles.current else {
             return false;

@@ -39,7 +39,8 @@ impl Roles {
         }
     }
 
-    /// Leaves the leader, or gives up leading, so that no more data comes until the disk has caught up.
+    /// Leaves the leader, or gives up leading, so that no more data comes until the disk has caught
+    /// up.
     pub(super) fn disk_overrun(&self, cx: &Context<'_>) -> Result<(), Leave> {
         let waits = matches!(
             self.current,

@@ -1,5 +1,5 @@
-//! The reasons for which a server ends a connection to another one. Each has a name for the log and the metrics, and a row in
-//! docs/guide/troubleshooting.md.
+//! The reasons for which a server ends a connection to another one. Each has a name for the log and
+//! the metrics, and a row in docs/guide/troubleshooting.md.
 
 macro_rules! causes {
     ($(#[$doc:meta])* $type:ident { $($variant:ident, $name:literal, $meaning:literal;)* }) => {

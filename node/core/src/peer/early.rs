@@ -1,4 +1,5 @@
-//! Learners that connect before this server knows that it leads. They have heard the result of the election first.
+//! Learners that connect before this server knows that it leads. They have heard the result of the
+//! election first.
 
 use std::collections::BTreeMap;
 
@@ -30,8 +31,8 @@ impl EarlyLearners {
         has_room
     }
 
-    /// Keeps a learner's packet. Returns false if it is a second one: a learner sends only one before it gets an
-    /// answer. Its connection must then be closed.
+    /// Keeps a learner's packet. Returns false if it is a second one: a learner sends only one
+    /// before it gets an answer. Its connection must then be closed.
     pub(super) fn packet(&mut self, link: LinkId, packet: Packet) -> bool {
         match self.0.get_mut(&link) {
             Some(early) if early.packet.is_none() => early.packet = Some(packet),

@@ -1,11 +1,12 @@
-//! The contract between a peer and its surroundings: every input it takes, and everything it asks for.
+//! The contract between a peer and its surroundings: every input it takes, and everything it asks
+//! for.
 //!
 //! A peer speaks to three others, and its requests to all of them come in one order:
 //!
-//! - [`Effect`]: orders to the network and the disk, executed at once. Saved data is on stable storage before
-//!   the next order starts.
-//! - [`LogCommand`]: queued for the log. The log works in order, and reports `Flushed`, `Truncated` and `SnapshotSaved` in
-//!   the same order.
+//! - [`Effect`]: orders to the network and the disk, executed at once. Saved data is on stable
+//!   storage before the next order starts.
+//! - [`LogCommand`]: queued for the log. The log works in order, and reports `Flushed`, `Truncated`
+//!   and `SnapshotSaved` in the same order.
 //! - [`Notice`]: news for the [`Member`](crate::member::Member), which serves the clients.
 
 use std::ops::RangeInclusive;
@@ -94,7 +95,8 @@ pub enum Input {
         /// True if messages can be sent.
         up: bool,
     },
-    /// A quorum connection is open: one that this server dialled as a learner, or one that it accepted.
+    /// A quorum connection is open: one that this server dialled as a learner, or one that it
+    /// accepted.
     LinkUp(LinkId),
     /// A quorum connection ended, or could not be opened.
     LinkDown(LinkId),
@@ -112,7 +114,8 @@ pub enum Input {
         /// The packets, in order.
         packets: Vec<Packet>,
     },
-    /// The snapshot after a SNAP packet has arrived completely, including its signature. It is not installed yet.
+    /// The snapshot after a SNAP packet has arrived completely, including its signature. It is not
+    /// installed yet.
     SnapshotReceived {
         /// The connection.
         link: LinkId,
@@ -121,17 +124,20 @@ pub enum Input {
         /// The configuration in the snapshot.
         config: Option<QuorumConfig>,
     },
-    /// On a standby, in place of `SnapshotReceived`: the snapshot is no later state of this server's tree.
+    /// On a standby, in place of `SnapshotReceived`: the snapshot is no later state of this
+    /// server's tree.
     SnapshotLacks {
         /// The connection.
         link: LinkId,
         /// A node that shows it.
         path: String,
     },
-    /// The other side of this connection is not silent, though no packet follows yet. Bytes arrive while a ping is overdue,
-    /// another part of a snapshot was sent or received, or requests of clients have arrived and wait for their turn.
+    /// The other side of this connection is not silent, though no packet follows yet. Bytes arrive
+    /// while a ping is overdue, another part of a snapshot was sent or received, or requests of
+    /// clients have arrived and wait for their turn.
     SignOfLife(LinkId),
-    /// Bytes have arrived on a connection that this server has dialled. It is told a few times a second.
+    /// Bytes have arrived on a connection that this server has dialled. It is told a few times a
+    /// second.
     Arrived {
         /// The connection.
         link: LinkId,
@@ -144,8 +150,9 @@ pub enum Input {
     SnapshotSaved(Zxid),
     /// Every appended proposal up to this one is on stable storage.
     Flushed(Zxid),
-    /// Truncation finished; log and tree end at this zxid. It is lower than requested if that transaction was missing,
-    /// and higher if the log could not be truncated there, in which case nothing was removed.
+    /// Truncation finished; log and tree end at this zxid. It is lower than requested if that
+    /// transaction was missing, and higher if the log could not be truncated there, in which case
+    /// nothing was removed.
     Truncated(Zxid),
     /// A new transaction on the leader. Its zxid must be `Peer::next_zxid`.
     Propose(Proposal),
@@ -175,12 +182,15 @@ pub enum Input {
     Stopping,
     /// This server is about to stop. If it leads, it hands over.
     Resign,
-    /// The superuser wants this voter to lead. Nothing happens unless `Peer::may_hand_over_to` agrees.
+    /// The superuser wants this voter to lead. Nothing happens unless `Peer::may_hand_over_to`
+    /// agrees.
     HandOverTo(ServerId),
-    /// The disk accepts no writes because it is full or hangs (true), or it works again (false). A leader hands over if
-    /// the others have a quorum without it. A server whose history is not all on disk takes part in nothing meanwhile.
+    /// The disk accepts no writes because it is full or hangs (true), or it works again (false). A
+    /// leader hands over if the others have a quorum without it. A server whose history is not all
+    /// on disk takes part in nothing meanwhile.
     DiskBlocked(bool),
-    /// Too much data is queued for the disk. A learner leaves its leader, and a leader gives up, so that no more comes.
+    /// Too much data is queued for the disk. A learner leaves its leader, and a leader gives up, so
+    /// that no more comes.
     DiskOverrun,
 }
 
@@ -200,7 +210,8 @@ pub struct Digests {
 pub struct Provenance {
     /// Up to this transaction, the tree may be a copy of another one.
     pub copied_to: Zxid,
-    /// Runs of transactions in which every digest was the tree's. Each begins and ends with a digest.
+    /// Runs of transactions in which every digest was the tree's. Each begins and ends with a
+    /// digest.
     pub agreed: Vec<RangeInclusive<Zxid>>,
 }
 
@@ -256,9 +267,11 @@ pub enum Effect {
         /// The vote.
         notification: Notification,
     },
-    /// Send [`PROBE_BYTES`](crate::limits::PROBE_BYTES) over the election connection to this server, if there is one.
+    /// Send [`PROBE_BYTES`](crate::limits::PROBE_BYTES) over the election connection to this
+    /// server, if there is one.
     Probe(ServerId),
-    /// Connect to the leader's quorum port, or to an observer master if the link [is relayed](LinkId::is_relayed).
+    /// Connect to the leader's quorum port, or to an observer master if the link [is
+    /// relayed](LinkId::is_relayed).
     Dial {
         /// The id of that server, or [`HOME`].
         leader: ServerId,
@@ -274,16 +287,19 @@ pub enum Effect {
         /// The packet.
         packet: Packet,
     },
-    /// Send SNAP, the tree as it is now, and the signature. Packets sent later on this connection queue behind it.
+    /// Send SNAP, the tree as it is now, and the signature. Packets sent later on this connection
+    /// queue behind it.
     SendSnapshot {
         /// The connection.
         link: LinkId,
-        /// The last transaction in the tree, or the start of a later epoch in which nothing is committed yet.
+        /// The last transaction in the tree, or the start of a later epoch in which nothing is
+        /// committed yet.
         zxid: Zxid,
         /// A DIFF that may be sent instead, if that is cheaper.
         or_diff: Option<Box<LoggedDiff>>,
     },
-    /// Send the packets of a backlog. Later ones queue behind them. If it stops early, close the connection and send no more.
+    /// Send the packets of a backlog. Later ones queue behind them. If it stops early, close the
+    /// connection and send no more.
     SendBacklog {
         /// The connection.
         link: LinkId,
@@ -292,7 +308,8 @@ pub enum Effect {
         /// The transactions.
         backlog: Box<Backlog>,
     },
-    /// Replace the tree with the snapshot received on this connection, and what the leader has committed since.
+    /// Replace the tree with the snapshot received on this connection, and what the leader has
+    /// committed since.
     InstallSnapshot {
         /// The connection.
         link: LinkId,
@@ -300,11 +317,12 @@ pub enum Effect {
         zxid: Zxid,
         /// The committed transactions after it.
         rest: Vec<Proposal>,
-        /// If the old tree is to be compared with the snapshot first: the transactions that only the
-        /// log has so far. They go with the log, so they count as part of that tree.
+        /// If the old tree is to be compared with the snapshot first: the transactions that only
+        /// the log has so far. They go with the log, so they count as part of that tree.
         compare_after: Option<Vec<Proposal>>,
     },
-    /// Start to keep data on disk: this observer had none, and will vote. Files that are there are of an earlier life.
+    /// Start to keep data on disk: this observer had none, and will vote. Files that are there are
+    /// of an earlier life.
     KeepData,
     /// Save the epoch that this server promised to follow.
     SaveAcceptedEpoch(Epoch),
@@ -316,7 +334,8 @@ pub enum Effect {
     SaveNextConfig(Arc<QuorumConfig>),
     /// Delete the proposed configuration. It will never be committed.
     ForgetNextConfig,
-    /// The history is complete and on stable storage. Record that this server votes from now on, also after a restart.
+    /// The history is complete and on stable storage. Record that this server votes from now on,
+    /// also after a restart.
     HistoryWhole,
     /// Log why this server does not vote.
     NotVoting(String),
@@ -337,8 +356,8 @@ pub enum Effect {
     RoleChanged(RoleInfo),
     /// Record for the next start if the tree differs from the leader's. Nothing waits for that.
     NoteMismatch(bool),
-    /// After this transaction, the tree differed from that of a quorum. Record that the files cannot be trusted, and start again.
-    /// Nothing more may be carried out.
+    /// After this transaction, the tree differed from that of a quorum. Record that the files
+    /// cannot be trusted, and start again. Nothing more may be carried out.
     StartOver(Zxid),
     /// An invariant is broken: end the process with this message.
     Halt(String),
@@ -359,11 +378,11 @@ impl Effect {
 pub enum LogCommand {
     /// Append a transaction.
     Append(Proposal),
-    /// Drop everything after this zxid: truncate the log, delete newer snapshots, and reload the tree if it was ahead.
-    /// The peer asks for nothing more until it is told that this is done.
+    /// Drop everything after this zxid: truncate the log, delete newer snapshots, and reload the
+    /// tree if it was ahead. The peer asks for nothing more until it is told that this is done.
     Truncate(Zxid),
-    /// Replace the whole history by a snapshot of the tree. The peer identifies it by this zxid; the tree may have
-    /// advanced by the time it is written.
+    /// Replace the whole history by a snapshot of the tree. The peer identifies it by this zxid;
+    /// the tree may have advanced by the time it is written.
     Replace(Zxid),
 }
 
@@ -374,7 +393,8 @@ pub enum Notice {
     Commit(Proposal),
     /// Start to serve clients and to take snapshots. The leader's whole history is committed.
     Serve {
-        /// True if the leader logs a transaction when a client moves to another server with its session.
+        /// True if the leader logs a transaction when a client moves to another server with its
+        /// session.
         records_moves: bool,
     },
     /// Stop serving clients: this server has no leader any more.
@@ -400,11 +420,13 @@ pub enum Notice {
         /// True if it is alive.
         valid: bool,
     },
-    /// Note the tree's digest after this transaction, the last committed one. Answered by `Input::Digests`.
+    /// Note the tree's digest after this transaction, the last committed one. Answered by
+    /// `Input::Digests`.
     NoteDigest(Zxid),
     /// On a learner: the oldest pending sync is done.
     SyncReply,
-    /// On a learner: the leader wants to know which sessions were active. Answered by `Input::Touched`.
+    /// On a learner: the leader wants to know which sessions were active. Answered by
+    /// `Input::Touched`.
     AskTouched {
         /// Returned unchanged in the answer.
         link: LinkId,
@@ -502,7 +524,8 @@ pub enum Reason {
     HandOver,
     /// The leader has committed a configuration that needs another leader.
     Reconfiguration,
-    /// This server has left to return as a follower or an observer. It knows nothing of what became of the leader.
+    /// This server has left to return as a follower or an observer. It knows nothing of what became
+    /// of the leader.
     NewRole,
     /// A connection has ended without notice. The process at its other end may have crashed.
     Disconnected,

@@ -61,8 +61,8 @@ impl Roles {
 
     /// Closes the connections of the current role and records how it went. An election must follow.
     fn leave(&self, cx: &mut Context<'_>, reason: Reason) {
-        // For a while, do not vote for the leader we are leaving. That includes this server if it led without gaining a
-        // quorum.
+        // For a while, do not vote for the leader we are leaving. That includes this server if it
+        // led without gaining a quorum.
         let leader = self
             .leader(cx.local)
             .filter(|leader| *leader != cx.local.my_id || !self.is_serving());
@@ -79,8 +79,8 @@ impl Roles {
             cx.local.has_served = true;
             cx.local.slow_attempts = 0;
         } else {
-            // The others do not try it at the same time. If each avoided it for less time than it tries, they might never
-            // agree on another.
+            // The others do not try it at the same time. If each avoided it for less time than it
+            // tries, they might never agree on another.
             if matches!(&self.current, Role::Following(l) | Role::Observing(l) if l.is_calling()) {
                 avoid_ms = avoid_ms.max(2 * cx.local.connect_ms());
             }

@@ -1,7 +1,8 @@
-//! A DIFF whose beginning is no longer in memory, but still in the leader's log (docs/reference/protocol.md §4.5).
+//! A DIFF whose beginning is no longer in memory, but still in the leader's log
+//! (docs/reference/protocol.md §4.5).
 //!
-//! The peer cannot read its log. It orders a snapshot, and offers this in its place. Both end with the same transaction, so
-//! the packets that follow fit either.
+//! The peer cannot read its log. It orders a snapshot, and offers this in its place. Both end with
+//! the same transaction, so the packets that follow fit either.
 
 use crate::proto::quorum::{Packet, Proposal};
 use crate::proto::txn::TxnHeader;
@@ -14,7 +15,8 @@ pub struct LoggedDiff {
     pub(crate) after: TxnHeader,
     /// The last transaction that must be read from the log.
     pub(crate) logged: Zxid,
-    /// The last transaction before the epoch of `logged`. The log alone does not show if the end of an epoch is missing.
+    /// The last transaction before the epoch of `logged`. The log alone does not show if the end of
+    /// an epoch is missing.
     pub(crate) epoch_end: Zxid,
     /// The committed transactions after that one.
     pub(crate) recent: Vec<Proposal>,
@@ -34,9 +36,10 @@ impl LoggedDiff {
         self.after.zxid
     }
 
-    /// Passes the packets that replace the snapshot to `put`. `log` yields the records from [`first`](Self::first) on, and may
-    /// end at any time. `None` if it lacks one, if they are more than `max_bytes`, or if the learner has another history. Then
-    /// none of the packets may be sent.
+    /// Passes the packets that replace the snapshot to `put`. `log` yields the records from
+    /// [`first`](Self::first) on, and may end at any time. `None` if it lacks one, if they are more
+    /// than `max_bytes`, or if the learner has another history. Then none of the packets may be
+    /// sent.
     #[must_use]
     pub fn packets(
         self,

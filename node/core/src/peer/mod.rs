@@ -1,7 +1,8 @@
-//! One server's part in agreeing on the history of transactions: it elects, leads, follows or observes.
+//! One server's part in agreeing on the history of transactions: it elects, leads, follows or
+//! observes.
 //!
-//! `Peer` passes each input to its current role and switches between roles. Transactions are opaque bytes here; it
-//! never sees the tree.
+//! `Peer` passes each input to its current role and switches between roles. Transactions are opaque
+//! bytes here; it never sees the tree.
 //!
 //! ```text
 //!          ┌───────────────── lost, or not established ───────────────┐
@@ -105,8 +106,8 @@ impl Peer {
         let mut effects = Effects::default();
         peer.local
             .replace_config((end, last_seen_config), &mut effects);
-        // The proposed configuration was saved when it was proposed. Saving it again would override addresses that the
-        // administrator has corrected in the files since.
+        // The proposed configuration was saved when it was proposed. Saving it again would override
+        // addresses that the administrator has corrected in the files since.
         effects.retain(|output| !matches!(output, Output::Effect(Effect::SaveNextConfig(_))));
         let cx = &mut Context::new(now, &mut peer.local, &mut effects);
         cx.local.explain_promotion(cx.effects);
@@ -115,7 +116,8 @@ impl Peer {
         peer
     }
 
-    /// Notes the version of the configuration that was committed before the restart. No older one is taken from a vote.
+    /// Notes the version of the configuration that was committed before the restart. No older one
+    /// is taken from a vote.
     pub fn recall_config_version(&mut self, version: Zxid) {
         self.local.configs.recall(version);
     }
@@ -130,7 +132,8 @@ impl Peer {
         self.local.near_servers = ids;
     }
 
-    /// Limits the recent transactions in memory, and the tree that this server can hold. Both are in bytes.
+    /// Limits the recent transactions in memory, and the tree that this server can hold. Both are
+    /// in bytes.
     pub fn limit_memory(&mut self, history: usize, tree: Option<usize>) {
         self.local.history.keep_bytes = history;
         match tree {
@@ -176,15 +179,16 @@ impl Peer {
             .map_or(role, |at| at.min(role))
     }
 
-    /// On the leader: brings [`leader_heard_at`](Self::leader_heard_at) up to date, as a tick would.
+    /// On the leader: brings [`leader_heard_at`](Self::leader_heard_at) up to date, as a tick
+    /// would.
     pub(crate) fn renew_leaders_lease(&mut self, now: Time) {
         if let Role::Leading(leader) = &self.roles.current {
             leader.renew_lease(now, &mut self.local);
         }
     }
 
-    /// If this process was suspended, does not count that time as silence of others. Inputs before the next tick see
-    /// the same delay; each extends the deadlines only by what is new.
+    /// If this process was suspended, does not count that time as silence of others. Inputs before
+    /// the next tick see the same delay; each extends the deadlines only by what is new.
     pub(crate) fn notice_pause(&mut self, now: Time) {
         if now == self.stepped_at {
             return;
@@ -197,7 +201,8 @@ impl Peer {
             return;
         }
         let is_pause = late_ms >= self.local.timing.beat_ms();
-        // A long batch of inputs delays the tick, too. Meanwhile a leader neither requests nor reads session reports.
+        // A long batch of inputs delays the tick, too. Meanwhile a leader neither requests nor
+        // reads session reports.
         if now >= due.after(self.local.timing.beat_ms()) {
             self.suspended_ms += late_ms;
         }
@@ -214,7 +219,8 @@ impl Peer {
     }
 }
 
-/// The current role, and the state needed to start the next. Separate from [`Local`], which the [`Context`] borrows.
+/// The current role, and the state needed to start the next. Separate from [`Local`], which the
+/// [`Context`] borrows.
 struct Roles {
     current: Role,
     links_dialled: u64,
@@ -421,7 +427,8 @@ impl Roles {
         cx.local.note_list(from, n);
         let is_voter = cx.local.configs.is_voter(from);
         let state = self.state();
-        // Answer only servers that are looking for a leader. Two servers that have one would answer each other forever.
+        // Answer only servers that are looking for a leader. Two servers that have one would answer
+        // each other forever.
         let asks = n.state == PeerState::Looking;
         let Role::Looking(election) = &mut self.current else {
             if asks {

@@ -7,14 +7,16 @@ use crate::peer::zab::relay::Relay;
 use crate::proto::quorum::Packet;
 
 impl Roles {
-    /// Like [`route`](Self::route). A learner of the leader has a relay from the moment when it serves, so that it sees all requests.
+    /// Like [`route`](Self::route). A learner of the leader has a relay from the moment when it
+    /// serves, so that it sees all requests.
     pub(super) fn route_with_relay(
         &mut self,
         cx: &mut Context<'_>,
         input: Input,
     ) -> Result<(), Leave> {
         let wants_master = |link: LinkId| link.is_relayed() && !link.is_dialled();
-        // A site takes whoever answers, so without a relay its connection goes on to the leader's role.
+        // A site takes whoever answers, so without a relay its connection goes on to the leader's
+        // role.
         let is_observers = |link: LinkId| wants_master(link) || link.is_of_site();
         self.count_relayed_request(&input);
         match (&mut self.relay, input) {

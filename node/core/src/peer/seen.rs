@@ -24,15 +24,15 @@ impl Peer {
         self.roles.state()
     }
 
-    /// True if it has the ensemble's history and takes part in broadcast. Everything in its tree is then committed, so
-    /// it may serve clients and take snapshots.
+    /// True if it has the ensemble's history and takes part in broadcast. Everything in its tree is
+    /// then committed, so it may serve clients and take snapshots.
     #[must_use]
     pub fn is_serving(&self) -> bool {
         self.roles.is_serving()
     }
 
-    /// True if its disk accepts no writes and does not have the whole history yet. Such a server takes part in nothing,
-    /// unless it was serving already.
+    /// True if its disk accepts no writes and does not have the whole history yet. Such a server
+    /// takes part in nothing, unless it was serving already.
     #[must_use]
     pub fn is_held_up(&self) -> bool {
         self.local.disk_blocked && self.local.waits_for_log()
@@ -43,8 +43,9 @@ impl Peer {
         self.local.history.is_truncating()
     }
 
-    /// Until this time, the state here counts as fresh: this server has heard its leader recently, or a quorum if it
-    /// leads itself. After a suspension, this lies in the past until they are heard again.
+    /// Until this time, the state here counts as fresh: this server has heard its leader recently,
+    /// or a quorum if it leads itself. After a suspension, this lies in the past until they are
+    /// heard again.
     #[must_use]
     pub fn fresh_until(&self) -> Time {
         match &self.roles.current {
@@ -54,8 +55,9 @@ impl Peer {
         }
     }
 
-    /// The start of its lease: when a leader with a quorum last heard this server, as far as it knows. On a leader: up
-    /// to a ping interval after it sent the last ping that a quorum has answered.
+    /// The start of its lease: when a leader with a quorum last heard this server, as far as it
+    /// knows. On a leader: up to a ping interval after it sent the last ping that a quorum has
+    /// answered.
     #[must_use]
     pub fn leader_heard_at(&self) -> Time {
         self.local.leader_heard_at
@@ -67,7 +69,8 @@ impl Peer {
         self.local.timing.beat_ms()
     }
 
-    /// On the leader: up to this time, a quorum has answered pings, each time with the sessions that were active.
+    /// On the leader: up to this time, a quorum has answered pings, each time with the sessions
+    /// that were active.
     #[must_use]
     pub fn sessions_known_until(&self) -> Time {
         self.leading()
@@ -85,8 +88,9 @@ impl Peer {
         self.leading()?.next_zxid()
     }
 
-    /// On the leader: the number of the next round of pings. A question that arrives before that round starts may be
-    /// answered once a quorum has answered the round: no other server led yet when it arrived.
+    /// On the leader: the number of the next round of pings. A question that arrives before that
+    /// round starts may be answered once a quorum has answered the round: no other server led yet
+    /// when it arrived.
     #[must_use]
     pub fn next_round(&self) -> u64 {
         self.leading().map_or(0, Leader::next_round)
@@ -104,7 +108,8 @@ impl Peer {
         leader.may_hand_over_to(now, &self.local, id)
     }
 
-    /// The size beyond which the tree must not grow, in bytes: its own limit, or on a leader that of the smallest voter.
+    /// The size beyond which the tree must not grow, in bytes: its own limit, or on a leader that
+    /// of the smallest voter.
     #[must_use]
     pub fn tree_limit(&self) -> Option<usize> {
         let limits = &self.local.tree_limits;
@@ -213,8 +218,9 @@ impl Peer {
         self.local.history.applied()
     }
 
-    /// The last transaction that a backup may have: it is committed, and in this server's files. `None` unless the server serves,
-    /// because after a start its whole log is applied, committed or not.
+    /// The last transaction that a backup may have: it is committed, and in this server's files.
+    /// `None` unless the server serves, because after a start its whole log is applied, committed
+    /// or not.
     #[must_use]
     pub fn last_shippable(&self) -> Option<Zxid> {
         let history = &self.local.history;
@@ -225,7 +231,8 @@ impl Peer {
         (self.is_serving() && history.is_durable_to(last)).then_some(last)
     }
 
-    /// How long this process has been suspended in total. That time must not count as silence of others.
+    /// How long this process has been suspended in total. That time must not count as silence of
+    /// others.
     #[must_use]
     pub fn suspended_ms(&self) -> u64 {
         self.suspended_ms
@@ -249,7 +256,8 @@ impl Peer {
         self.local.configs.last_seen()
     }
 
-    /// On the leader or an observer master: the learners in sync, each with true if it is an observer.
+    /// On the leader or an observer master: the learners in sync, each with true if it is an
+    /// observer.
     pub fn active_learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
         let own = self.leading().into_iter().flat_map(Leader::active_learners);
         own.chain(self.relayed().map(|it| (it.id, true)))
@@ -278,16 +286,17 @@ impl Peer {
         self.roles.observer_master()
     }
 
-    /// True if the revalidations on this connection must keep their order. Apache's observer masters match each answer with their
-    /// oldest question.
+    /// True if the revalidations on this connection must keep their order. Apache's observer
+    /// masters match each answer with their oldest question.
     #[must_use]
     pub fn orders_revalidations(&self, link: LinkId) -> bool {
         self.local.options.has_relays && !self.takes_late_syncs(link)
     }
 
-    /// On the leader: the servers that count towards the quorum of a new configuration. Those are itself, and the followers that will
-    /// acknowledge proposals. An observer will not, until the configuration that gives it a vote is committed; nor will a voter that has
-    /// lost some of its history, or a follower that was told to observe.
+    /// On the leader: the servers that count towards the quorum of a new configuration. Those are
+    /// itself, and the followers that will acknowledge proposals. An observer will not, until the
+    /// configuration that gives it a vote is committed; nor will a voter that has lost some of its
+    /// history, or a follower that was told to observe.
     pub(crate) fn synced(&self) -> BTreeSet<ServerId> {
         let Role::Leading(leader) = &self.roles.current else {
             return BTreeSet::new();
@@ -295,7 +304,8 @@ impl Peer {
         leader.lasting_followers().chain([self.my_id()]).collect()
     }
 
-    /// On the leader: when it sent the last ping that a learner has answered. That learner has received all earlier commits.
+    /// On the leader: when it sent the last ping that a learner has answered. That learner has
+    /// received all earlier commits.
     #[must_use]
     pub fn in_step_at(&self, learner: ServerId) -> Option<Time> {
         match self.leading() {
@@ -310,8 +320,9 @@ impl Peer {
         self.leading()?.learner_of(link)
     }
 
-    /// True if this server leads, and the learner on this connection serves clients. The caller checks its requests and proposes
-    /// the results. A request that reaches the peer itself ends its connection.
+    /// True if this server leads, and the learner on this connection serves clients. The caller
+    /// checks its requests and proposes the results. A request that reaches the peer itself ends
+    /// its connection.
     #[must_use]
     pub fn takes_requests_of(&self, link: LinkId) -> bool {
         matches!(&self.roles.current, Role::Leading(leader) if leader.takes_requests_of(link))

@@ -2,7 +2,8 @@
 
 use crate::zxid::Time;
 
-/// Every interval of the protocol, in milliseconds. [`Timing::default`] gives the reason for each value.
+/// Every interval of the protocol, in milliseconds. [`Timing::default`] gives the reason for each
+/// value.
 #[derive(Clone, Debug)]
 pub struct Timing {
     /// The unit of the two limits below ("tickTime").
@@ -11,15 +12,15 @@ pub struct Timing {
     pub init_limit: u32,
     /// The most ticks that leader or learner may be silent ("syncLimit").
     pub sync_limit: u32,
-    /// The leader's ping interval, or half a tick if that is shorter. A server with a leader also checks the clock this
-    /// often, to notice its own suspensions.
+    /// The leader's ping interval, or half a tick if that is shorter. A server with a leader also
+    /// checks the clock this often, to notice its own suspensions.
     pub ping_ms: u64,
     /// The shortest silence after which the leader or a quorum counts as gone; see [`Silence`].
     pub silence_min_ms: u64,
     /// How long an election with a quorum waits for a better vote while some voters have not voted.
     pub finalize_wait_ms: u64,
-    /// How long votes must be unchanged before this server gives up a candidate without a quorum for one that may get
-    /// it.
+    /// How long votes must be unchanged before this server gives up a candidate without a quorum
+    /// for one that may get it.
     pub give_up_ms: u64,
     /// How long this server does not vote for a leader that it lost or a candidate that it gave up.
     pub avoid_ms: u64,
@@ -27,17 +28,20 @@ pub struct Timing {
     pub resend_min_ms: u64,
     /// The longest interval for resending votes.
     pub resend_max_ms: u64,
-    /// The same for a server without a vote, which only asks who leads, and for one that cannot join the leader of others.
+    /// The same for a server without a vote, which only asks who leads, and for one that cannot
+    /// join the leader of others.
     pub ask_max_ms: u64,
     /// The pause between two attempts to connect to the leader.
     pub dial_pause_ms: u64,
-    /// How long all attempts to connect may take together. Doubles with each leader in a row that never got to serve.
+    /// How long all attempts to connect may take together. Doubles with each leader in a row that
+    /// never got to serve.
     pub connect_ms: u64,
     /// How long a leader waits for a quorum to connect. Doubles in the same way.
     pub discovery_ms: u64,
     /// How long to keep a learner that connects before this server is elected.
     pub early_learner_ms: u64,
-    /// How long a resigning leader waits for its last proposals, and then how long it does not stand for election.
+    /// How long a resigning leader waits for its last proposals, and then how long it does not
+    /// stand for election.
     pub resign_ms: u64,
 }
 
@@ -49,26 +53,27 @@ impl Default for Timing {
             sync_limit: 5,
             // Five small packets a second to each learner have no measurable cost.
             ping_ms: 200,
-            // That is six missing pings in a row. On a busy machine a process waits tens of milliseconds for a core,
-            // not a second. And with an election of some 100 ms after it, a hanging leader is replaced well within 2 s.
+            // That is six missing pings in a row. On a busy machine a process waits tens of
+            // milliseconds for a core, not a second. And with an election of some 100 ms after it,
+            // a hanging leader is replaced well within 2 s.
             silence_min_ms: 1200,
             // Apache's.
             finalize_wait_ms: 200,
             // A vote and its answer take a few milliseconds; this leaves room for busy servers.
             give_up_ms: 250,
-            // Enough for several elections, so that the others can elect a leader without it. If it is the only one
-            // that can lead, the ensemble soon tries it again.
+            // Enough for several elections, so that the others can elect a leader without it. If it
+            // is the only one that can lead, the ensemble soon tries it again.
             avoid_ms: 1500,
             // Apache's.
             resend_min_ms: 200,
             resend_max_ms: 60_000,
-            // Nobody tells such a server that there is a leader, so it must keep asking until the others have elected
-            // one.
+            // Nobody tells such a server that there is a leader, so it must keep asking until the
+            // others have elected one.
             ask_max_ms: 1000,
             // Apache's.
             dial_pause_ms: 100,
-            // A running leader accepts within milliseconds. Apache's opens its port only when it knows that it is
-            // elected, up to 200 ms after the first of the others knows.
+            // A running leader accepts within milliseconds. Apache's opens its port only when it
+            // knows that it is elected, up to 200 ms after the first of the others knows.
             connect_ms: 1000,
             // All its voters learn the result within some 200 ms of each other and connect at once.
             discovery_ms: 1500,
@@ -79,8 +84,8 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// The defaults with a longer shortest silence (`minSilenceMs`). Where servers stall for longer, they also take longer to
-    /// connect, so the timeouts for that grow alike.
+    /// The defaults with a longer shortest silence (`minSilenceMs`). Where servers stall for
+    /// longer, they also take longer to connect, so the timeouts for that grow alike.
     #[must_use]
     pub fn with_silence(silence_min_ms: u64) -> Self {
         let usual = Self {
@@ -121,17 +126,20 @@ impl Timing {
     }
 }
 
-/// A server may be silent for this many times its longest recent gap between beats. A stall may cost three beats.
+/// A server may be silent for this many times its longest recent gap between beats. A stall may
+/// cost three beats.
 const GAPS: u64 = 4;
 
 /// How fast a long gap is forgotten: over some 16 beats.
 const FORGET: u64 = 16;
 
-/// Watches one server that sends beats (a leader's pings, a learner's answers) and decides when it has been silent for
-/// too long. The limit adapts to its rhythm: Apache's leaders ping every half tick, ours much more often, and a server
-/// that stalls now and then gets more time than one that never does.
+/// Watches one server that sends beats (a leader's pings, a learner's answers) and decides when it
+/// has been silent for too long. The limit adapts to its rhythm: Apache's leaders ping every half
+/// tick, ours much more often, and a server that stalls now and then gets more time than one that
+/// never does.
 ///
-/// Time for which this process was suspended does not count as silence: see [`extend_deadlines`](Self::extend_deadlines).
+/// Time for which this process was suspended does not count as silence: see
+/// [`extend_deadlines`](Self::extend_deadlines).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Silence {
     /// When the other server was last heard.
@@ -142,7 +150,8 @@ pub(crate) struct Silence {
     beat_at: Option<Time>,
     /// The longest recent gap between two beats; `None` before the second beat.
     gap_ms: Option<u64>,
-    /// It cannot count as gone before this time. Set after a long suspension, to read first what has arrived meanwhile.
+    /// It cannot count as gone before this time. Set after a long suspension, to read first what
+    /// has arrived meanwhile.
     not_before: Time,
 }
 
@@ -169,8 +178,8 @@ impl Silence {
         self.quiet_since = now;
     }
 
-    /// It is alive, though its next beat may be held up. The gap so far counts already: on a congested link, one connection can get
-    /// nothing for seconds while the others fill the queue.
+    /// It is alive, though its next beat may be held up. The gap so far counts already: on a
+    /// congested link, one connection can get nothing for seconds while the others fill the queue.
     pub(crate) fn held_up(&mut self, now: Time) {
         self.heard(now);
         if let (Some(gap), Some(last)) = (&mut self.gap_ms, self.beat_at) {

@@ -1,6 +1,8 @@
-//! The configuration of an ensemble: its servers, their roles, what counts as a quorum (docs/reference/protocol.md §6.1).
+//! The configuration of an ensemble: its servers, their roles, what counts as a quorum
+//! (docs/reference/protocol.md §6.1).
 //!
-//! Clients see the text form in `/zookeeper/config`, and servers send it to each other. It is printed as it was read.
+//! Clients see the text form in `/zookeeper/config`, and servers send it to each other. It is
+//! printed as it was read.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -95,7 +97,8 @@ impl QuorumConfig {
     }
 
     fn add_line(&mut self, line: &str, hierarchy: &mut Hierarchy) -> Result<(), String> {
-        // Apache's servers ignore a `;` that nothing follows. People are told about it (`node::config`).
+        // Apache's servers ignore a `;` that nothing follows. People are told about it
+        // (`node::config`).
         match Line::parse(line.trim_end_matches(';'))? {
             Some(Line::Server(id, member)) => {
                 Arc::make_mut(&mut self.members).insert(ServerId(id), member);

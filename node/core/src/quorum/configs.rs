@@ -1,8 +1,8 @@
 //! The configurations of an ensemble that are in force at the same time.
 //!
-//! A reconfiguration is a normal transaction of the history. A server that has it, but does not know yet if it is
-//! committed, cannot tell which of the two configurations the others use. So every decision needs a quorum of both.
-//! There is no way to ask only one of them.
+//! A reconfiguration is a normal transaction of the history. A server that has it, but does not
+//! know yet if it is committed, cannot tell which of the two configurations the others use. So
+//! every decision needs a quorum of both. There is no way to ask only one of them.
 //!
 //! ```text
 //!   committed {1,2,3}   proposed {3,4,5}      {1,2}: no      {1,2,4,5}: yes
@@ -29,7 +29,8 @@ pub struct Configs {
     text: String,
     /// A newer one, not known to be committed.
     proposed: Option<Arc<QuorumConfig>>,
-    /// The version that was committed before a restart, as long as a list without a version stands in for it.
+    /// The version that was committed before a restart, as long as a list without a version stands
+    /// in for it.
     recalled: Zxid,
 }
 
@@ -84,9 +85,9 @@ impl Configs {
         is_quorum(self.all(), has)
     }
 
-    /// True if enough servers follow a leader for this server to join it: a quorum of either configuration. This
-    /// decides nothing, because a leader checks its own quorums. It may not even know of a configuration that this
-    /// server has seen.
+    /// True if enough servers follow a leader for this server to join it: a quorum of either
+    /// configuration. This decides nothing, because a leader checks its own quorums. It may not
+    /// even know of a configuration that this server has seen.
     pub(crate) fn has_followers(&self, follows: impl Fn(ServerId) -> bool) -> bool {
         self.all().any(|config| config.is_quorum(&follows))
     }
@@ -109,16 +110,16 @@ impl Configs {
         self.proposed = Some(config);
     }
 
-    /// Takes the last configuration of a history that replaces this server's own. A configuration newer than `end` is
-    /// not in that history.
+    /// Takes the last configuration of a history that replaces this server's own. A configuration
+    /// newer than `end` is not in that history.
     pub(crate) fn replace(&mut self, config: Option<QuorumConfig>, end: Zxid) {
         let counts = |version| self.committed.version < version && version <= end;
         let config = config.filter(|config| counts(config.version));
         self.proposed = config.map(Arc::new);
     }
 
-    /// Drops the proposed configuration if it is newer than `zxid`, where the history now ends. Returns true if it was
-    /// dropped.
+    /// Drops the proposed configuration if it is newer than `zxid`, where the history now ends.
+    /// Returns true if it was dropped.
     pub(crate) fn cut(&mut self, zxid: Zxid) -> bool {
         let gone = self.proposed.take_if(|config| config.version > zxid);
         gone.is_some()

@@ -31,8 +31,8 @@ pub fn majority(voters: impl Iterator<Item = ServerId>, has: impl Fn(ServerId) -
     with > all / 2
 }
 
-/// True if more than half of the groups agree. A group agrees if `has` holds for servers with more than half of its
-/// weight. Groups without weight do not count.
+/// True if more than half of the groups agree. A group agrees if `has` holds for servers with more
+/// than half of its weight. Groups without weight do not count.
 pub fn hierarchical(
     hierarchy: &Hierarchy,
     voters: impl Iterator<Item = ServerId>,

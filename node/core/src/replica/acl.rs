@@ -1,5 +1,5 @@
-//! Access control lists (ACLs): the permission check, the schemes, and the cleanup of lists that clients send
-//! (docs/reference/protocol.md §2.6).
+//! Access control lists (ACLs): the permission check, the schemes, and the cleanup of lists that
+//! clients send (docs/reference/protocol.md §2.6).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,8 @@ pub(crate) const ANY_SASL: &str = "sasl-any";
 /// The scheme of [`digest_user`]. No connection has it.
 const DIGEST_USER: &str = "digest-user";
 
-/// Up to this number of identities, or of entries in an ACL, all pairs are compared. Hardly any client has more.
+/// Up to this number of identities, or of entries in an ACL, all pairs are compared. Hardly any
+/// client has more.
 const FEW_IDENTITIES: usize = 4;
 
 /// True if a caller with `ids` has one of the permission bits in `wanted` on a node with this ACL.
@@ -48,8 +49,9 @@ pub fn permits(acl: &[Acl], wanted: i32, ids: &[Id]) -> bool {
     })
 }
 
-/// Remembers the checks made for one request, by caller and ACL. A request can ask tens of thousands of times about the
-/// same ACL, an ACL can have a thousand entries, and a caller can have many identities.
+/// Remembers the checks made for one request, by caller and ACL. A request can ask tens of
+/// thousands of times about the same ACL, an ACL can have a thousand entries, and a caller can have
+/// many identities.
 #[derive(Debug)]
 pub(crate) struct CheckedAcls<W> {
     answers: BTreeMap<(W, usize), Answer>,
@@ -74,7 +76,8 @@ impl<W: Ord> CheckedAcls<W> {
         self.entries == 0
     }
 
-    /// Like [`permits`], but remembers the answer. `who` must differ whenever `wanted` or the identities do.
+    /// Like [`permits`], but remembers the answer. `who` must differ whenever `wanted` or the
+    /// identities do.
     pub(crate) fn permits<I: AsRef<[Id]>>(
         &mut self,
         who: W,
@@ -115,9 +118,9 @@ pub enum Refusal {
     TooLong,
 }
 
-/// Turns the ACL that a client sent into the one to store: drops duplicates, replaces `auth` by the caller's
-/// identities, and checks that every scheme is known and every id well formed. `room` is the number of bytes that
-/// `auth` may still add.
+/// Turns the ACL that a client sent into the one to store: drops duplicates, replaces `auth` by the
+/// caller's identities, and checks that every scheme is known and every id well formed. `room` is
+/// the number of bytes that `auth` may still add.
 pub fn fix_up(acl: &[Acl], ids: &[Id], room: &mut usize) -> Result<Vec<Acl>, Refusal> {
     fix_up_scaled(1, acl, ids, room)
 }
@@ -192,7 +195,8 @@ pub fn super_id() -> Id {
     }
 }
 
-/// The identity that `letAnySaslUserDoX` adds for each SASL user. It matches `sasl:NAME`, but `auth` does not stand for it.
+/// The identity that `letAnySaslUserDoX` adds for each SASL user. It matches `sasl:NAME`, but
+/// `auth` does not stand for it.
 #[must_use]
 pub fn any_sasl_id(name: &str) -> Id {
     Id {
@@ -275,7 +279,8 @@ pub(super) fn is_authenticated(scheme: &str) -> bool {
     matches!(scheme, "digest" | "sasl" | "x509")
 }
 
-/// A key for comparing identities. Those of one client can have kilobytes in common, but not the hash at their end.
+/// A key for comparing identities. Those of one client can have kilobytes in common, but not the
+/// hash at their end.
 fn end_first(id: &Id) -> (&[u8], &Id) {
     let bytes = id.id.as_bytes();
     (&bytes[bytes.len().saturating_sub(20)..], id)
@@ -307,7 +312,8 @@ pub fn is_well_formed(id: &Id) -> bool {
             id.id.trim_end_matches(':').split(':').count() == 2
         }
         "ip" => Network::parse(&id.id).is_some(),
-        // Both are allowed even if no client of this leader can prove them. Those of other servers may, while SASL or TLS is turned on.
+        // Both are allowed even if no client of this leader can prove them. Those of other servers
+        // may, while SASL or TLS is turned on.
         "sasl" => id.id.split_once('@').is_none_or(|(name, realm)| {
             name.matches('/').count() <= 1 && !realm.contains(['/', '@'])
         }),
@@ -324,7 +330,8 @@ fn ip_matches(network: &str, caller: &str) -> bool {
     both.is_some_and(|(network, caller)| network.contains(caller))
 }
 
-/// Lists that wait to be freed. One step can drop thousands of long ones, so later steps free them in parts.
+/// Lists that wait to be freed. One step can drop thousands of long ones, so later steps free them
+/// in parts.
 #[derive(Debug, Default)]
 pub(crate) struct UnusedAcls(Vec<AclList>);
 

@@ -1,8 +1,10 @@
-//! The paths of requests that are not decoded yet, for a [prefetch](super::tree::DataTree::prefetch).
+//! The paths of requests that are not decoded yet, for a
+//! [prefetch](super::tree::DataTree::prefetch).
 
 use crate::proto::client::OpCode;
 
-/// The path that the bodies of most requests begin with. For the others it is nonsense, which only wastes a prefetch.
+/// The path that the bodies of most requests begin with. For the others it is nonsense, which only
+/// wastes a prefetch.
 #[must_use]
 pub fn likely_path(body: &[u8]) -> Option<&[u8]> {
     split_counted(body).map(|(path, _)| path)

@@ -1,6 +1,8 @@
-//! What a tree's comparisons with the digests in transactions have shown (docs/internals/guarantees.md#diverged-trees).
+//! What a tree's comparisons with the digests in transactions have shown
+//! (docs/internals/guarantees.md#diverged-trees).
 //!
-//! A start compares the digests in its log again. So it knows what the server knew before, back to its snapshot.
+//! A start compares the digests in its log again. So it knows what the server knew before, back to
+//! its snapshot.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
@@ -12,7 +14,8 @@ use crate::zxid::Zxid;
 pub(crate) struct Comparisons {
     /// The zxid of the snapshot, which may have been another server's.
     pub(crate) loaded_at: Zxid,
-    /// The latest runs of transactions in which every digest was the tree's, oldest first. Each begins and ends with a digest.
+    /// The latest runs of transactions in which every digest was the tree's, oldest first. Each
+    /// begins and ends with a digest.
     pub(crate) agreed: VecDeque<RangeInclusive<Zxid>>,
     /// True if the last digest was not the tree's; `None` before the first.
     pub(crate) has_mismatch: Option<bool>,

@@ -1,7 +1,9 @@
-//! Confinement: grants reserve subtrees for identities, and keep those inside (docs/reference/sharing.md).
+//! Confinement: grants reserve subtrees for identities, and keep those inside
+//! (docs/reference/sharing.md).
 //!
-//! The rule depends on paths and identities alone, and is checked before the tree is looked at. So a refusal does not tell whether a
-//! node exists. Nothing is remembered for a connection, so a changed grant also holds for the watches that were set before.
+//! The rule depends on paths and identities alone, and is checked before the tree is looked at. So
+//! a refusal does not tell whether a node exists. Nothing is remembered for a connection, so a
+//! changed grant also holds for the watches that were set before.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +23,8 @@ pub enum Confinement {
     /// Grants mean nothing.
     #[default]
     Off,
-    /// Like `Granted` while a grant names a subtree, and otherwise like `Off`. So a tree stays confined wherever it is copied to.
+    /// Like `Granted` while a grant names a subtree, and otherwise like `Off`. So a tree stays
+    /// confined wherever it is copied to.
     Auto,
     /// Clients without a grant keep the rest of the tree.
     Granted,
@@ -73,7 +76,8 @@ impl<'a> Reach<'a> {
         is_allowed.then_some(()).ok_or(ErrorCode::NO_AUTH)
     }
 
-    /// The identities to check ACLs against. A granted password also stands for the earlier ones of its user.
+    /// The identities to check ACLs against. A granted password also stands for the earlier ones of
+    /// its user.
     pub(crate) fn acl_ids(self) -> Cow<'a, [Id]> {
         let user = |id| self.grants?.users.get(id).cloned();
         match Vec::from_iter(self.ids.iter().filter_map(user)) {
@@ -88,7 +92,8 @@ impl<'a> Reach<'a> {
         node.permits(wanted, self.ids) || node.permits(wanted, &self.acl_ids())
     }
 
-    /// The number of nodes below `top` that the client cannot find by listing. It can find the root of a closed subtree.
+    /// The number of nodes below `top` that the client cannot find by listing. It can find the root
+    /// of a closed subtree.
     pub(crate) fn hidden_below(self, tree: &DataTree, top: &str) -> usize {
         let roots = self.grants.iter().flat_map(|it| it.subtrees.keys());
         let is_outermost = |root: &&String| {
@@ -112,7 +117,8 @@ pub(crate) struct Grants {
     /// The length of the longest key of `subtrees`.
     longest: usize,
     confined: BTreeSet<Id>,
-    /// The [user](acl::digest_user) of each granted digest, unless the grants have several passwords for that name.
+    /// The [user](acl::digest_user) of each granted digest, unless the grants have several
+    /// passwords for that name.
     users: BTreeMap<Id, Id>,
 }
 
@@ -218,8 +224,9 @@ impl Grants {
     }
 }
 
-/// The grants of the `wanted` tree that protect some node at or below `root`, and whose subtrees no grant of the `present` tree
-/// names. Without them, a restore of `root` would open those nodes to everybody.
+/// The grants of the `wanted` tree that protect some node at or below `root`, and whose subtrees no
+/// grant of the `present` tree names. Without them, a restore of `root` would open those nodes to
+/// everybody.
 #[must_use]
 pub fn lost_grants(wanted: &DataTree, present: &DataTree, root: &str) -> Vec<String> {
     let [old, now] = [wanted, present].map(|tree| Grants::of(tree, Confinement::Granted));

@@ -1,8 +1,9 @@
 //! What a read will cost, found without answering it.
 //!
-//! A read between two writes of its session must be answered between them, whether or not its client has room for the reply, and
-//! while nobody else is served. So room is reserved before the second write goes to the leader. The unit is a byte of the reply.
-//! Other work counts as the bytes that could be copied in the same time.
+//! A read between two writes of its session must be answered between them, whether or not its
+//! client has room for the reply, and while nobody else is served. So room is reserved before the
+//! second write goes to the leader. The unit is a byte of the reply. Other work counts as the bytes
+//! that could be copied in the same time.
 
 use bytes::Bytes;
 
@@ -22,7 +23,8 @@ pub struct Growth {
     pub all: usize,
 }
 
-/// The cost of the request with this body. `None` if it is no read of the tree or of watches, or if its reply may have to be made in pieces.
+/// The cost of the request with this body. `None` if it is no read of the tree or of watches, or if
+/// its reply may have to be made in pieces.
 #[must_use]
 pub fn of_read(
     replica: &Replica,

@@ -11,7 +11,8 @@ use crate::replica::path::{self, is_within};
 pub(crate) struct Grant {
     pub(super) subtree: Option<String>,
     pub(super) ids: BTreeSet<Id>,
-    /// True if a line means nothing. The others still count, so a mistake in an identity leaves the subtree closed.
+    /// True if a line means nothing. The others still count, so a mistake in an identity leaves the
+    /// subtree closed.
     pub(crate) is_malformed: bool,
 }
 

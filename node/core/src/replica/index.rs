@@ -1,12 +1,14 @@
-//! A hash table for millions of entries that never stops for long. It finds the tree's nodes by parent and name, and watches by
-//! their path. It holds only their numbers: the caller hashes and compares.
+//! A hash table for millions of entries that never stops for long. It finds the tree's nodes by
+//! parent and name, and watches by their path. It holds only their numbers: the caller hashes and
+//! compares.
 //!
-//! A large index is split into shards that grow separately, so no single request pays for rehashing everything. Each
-//! entry has its hash with it: to look at the nodes again when a shard grows would take as long as all the rest of a
-//! create.
+//! A large index is split into shards that grow separately, so no single request pays for rehashing
+//! everything. Each entry has its hash with it: to look at the nodes again when a shard grows would
+//! take as long as all the rest of a create.
 //!
-//! A shard is one array with linear probing. In a large tree, each place in memory that a lookup touches is a cache miss. A table
-//! with separate control bytes, such as `hashbrown`, has two of them.
+//! A shard is one array with linear probing. In a large tree, each place in memory that a lookup
+//! touches is a cache miss. A table with separate control bytes, such as `hashbrown`, has two of
+//! them.
 
 pub(super) mod backlog;
 
@@ -33,7 +35,8 @@ pub(super) struct Index<T> {
     shards: Vec<Shard<T>>,
 }
 
-/// An entry is at its home or behind it, with no vacant place in between. At least a fifth of the places are vacant.
+/// An entry is at its home or behind it, with no vacant place in between. At least a fifth of the
+/// places are vacant.
 #[derive(Clone, Debug)]
 struct Shard<T> {
     places: Box<[Option<Entry<T>>]>,
@@ -90,7 +93,8 @@ impl<T: Copy + PartialEq> Index<T> {
         Some(id)
     }
 
-    /// The memory beyond [`ENTRY_BYTES`] for each entry, which removals have left. Shards are alike, so a few stand for all.
+    /// The memory beyond [`ENTRY_BYTES`] for each entry, which removals have left. Shards are
+    /// alike, so a few stand for all.
     pub(super) fn vacant_bytes(&self) -> usize {
         let sample = &self.shards[..self.shards.len().min(16)];
         let places: usize = sample.iter().map(|it| size_of_val(&*it.places)).sum();
@@ -144,7 +148,8 @@ impl<T: Copy> Shard<T> {
         self.len += 1;
     }
 
-    /// Makes room for more entries. Grows by a half or a third, in turn: 8, 12, 16, 24 and so on. Allocators have these sizes.
+    /// Makes room for more entries. Grows by a half or a third, in turn: 8, 12, 16, 24 and so on.
+    /// Allocators have these sizes.
     fn reserve(&mut self, more: usize) {
         let mut count = self.places.len();
         while 5 * (self.len + more) > 4 * count {
@@ -156,7 +161,8 @@ impl<T: Copy> Shard<T> {
         }
     }
 
-    /// Gives memory back. Afterwards the entries must double before the shard grows again. A small shard is not worth it.
+    /// Gives memory back. Afterwards the entries must double before the shard grows again. A small
+    /// shard is not worth it.
     fn shrink_if_sparse(&mut self) {
         if self.places.len() > 64 && 8 * self.len < self.places.len() {
             let old = std::mem::replace(self, Self::with_places(8));

@@ -1,7 +1,9 @@
-//! Makes the reply to a list of children or a `multiRead` in pieces, if it is too long for one step.
+//! Makes the reply to a list of children or a `multiRead` in pieces, if it is too long for one
+//! step.
 //!
-//! Transactions may be applied between the pieces. The reply shows the tree as it was at the beginning, and its watch is set then.
-//! So the caller must send it before all later events. A replica has one long read at a time.
+//! Transactions may be applied between the pieces. The reply shows the tree as it was at the
+//! beginning, and its watch is set then. So the caller must send it before all later events. A
+//! replica has one long read at a time.
 
 use std::collections::VecDeque;
 
@@ -61,7 +63,8 @@ enum Part {
 }
 
 impl LongRead {
-    /// Checks the ACLs, sets the watch, and freezes the nodes. Always call [`end`](Self::end) afterwards.
+    /// Checks the ACLs, sets the watch, and freezes the nodes. Always call [`end`](Self::end)
+    /// afterwards.
     pub fn begin(
         replica: &mut Replica,
         watches: &mut WatchTable,
@@ -110,7 +113,8 @@ impl LongRead {
         }
     }
 
-    /// Makes the next piece, and returns true if it was the last. `None` if the replica was replaced.
+    /// Makes the next piece, and returns true if it was the last. `None` if the replica was
+    /// replaced.
     pub fn step(&mut self, replica: &Replica) -> Option<bool> {
         let view = replica.tree().frozen_view()?;
         self.body.begin_piece();
@@ -251,7 +255,8 @@ fn look_up(reply: &mut Reply<'_>, frozen: &mut Frozen, op: &Request) -> Result<P
     }
 }
 
-/// Bytes in several buffers. A single one would be copied whenever it grows, and freed only when all is sent.
+/// Bytes in several buffers. A single one would be copied whenever it grows, and freed only when
+/// all is sent.
 #[derive(Debug, Default)]
 struct Pieces {
     full: Vec<BytesMut>,

@@ -1,6 +1,7 @@
 //! The replicated state: the tree and the sessions, as of the last applied transaction.
 //!
-//! Commits and synchronization go through [`Replica::apply`], and recovery through [`Replica::replay`], in the order of their zxids.
+//! Commits and synchronization go through [`Replica::apply`], and recovery through
+//! [`Replica::replay`], in the order of their zxids.
 
 pub mod acl;
 pub mod ahead;
@@ -34,9 +35,11 @@ pub struct Replica {
     tree: DataTree,
     sessions: BTreeMap<SessionId, i32>,
     last_zxid: Zxid,
-    /// The [factor](crate::limits::scale) for the limits on the ACLs of a request. It is a setting of this server, and 1 at first.
+    /// The [factor](crate::limits::scale) for the limits on the ACLs of a request. It is a setting
+    /// of this server, and 1 at first.
     pub acl_scale: usize,
-    /// True if ClickHouse's feature flags can be read. It is a setting of this server, too, and false at first.
+    /// True if ClickHouse's feature flags can be read. It is a setting of this server, too, and
+    /// false at first.
     pub announces_extensions: bool,
     /// The zone that ClickHouse can read with them. It is a setting, too.
     pub zone: Option<bytes::Bytes>,
@@ -148,7 +151,8 @@ impl Replica {
         applied
     }
 
-    /// Compares the digest in the transaction that was just applied. Returns the one that was expected, and the tree's.
+    /// Compares the digest in the transaction that was just applied. Returns the one that was
+    /// expected, and the tree's.
     #[inline]
     pub(crate) fn compare_digest(&mut self, entry: &TxnEntry) -> Option<(i64, i64)> {
         let expected = entry.digest.filter(|it| it.version == DIGEST_VERSION)?.tree;
@@ -196,7 +200,8 @@ impl Replica {
             }))
     }
 
-    /// Gives up snapshots if their copies of changed nodes take more bytes than this; see [`DataTree::has_snapshot`].
+    /// Gives up snapshots if their copies of changed nodes take more bytes than this; see
+    /// [`DataTree::has_snapshot`].
     pub fn limit_copies(&mut self, bytes: usize) {
         self.tree.limit_copies(bytes);
     }

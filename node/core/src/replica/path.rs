@@ -11,8 +11,8 @@ pub const QUOTA: &str = "/zookeeper/quota";
 /// The parent of all grants.
 pub const GRANTS: &str = "/zookeeper/grants";
 
-/// The full check: the path must be absolute, without empty, `.` or `..` segments, and without control or private-use
-/// characters.
+/// The full check: the path must be absolute, without empty, `.` or `..` segments, and without
+/// control or private-use characters.
 pub fn validate(path: &str) -> Result<(), ErrorCode> {
     let Some(rest) = path.strip_prefix('/') else {
         return Err(ErrorCode::BAD_ARGUMENTS);
@@ -49,8 +49,8 @@ pub fn is_special(path: &str) -> bool {
     matches!(path, "/" | ZOOKEEPER | QUOTA | CONFIG)
 }
 
-/// Splits a path into the parent's path and the node's name. The parent of `/a` is written `""` here, as in snapshots.
-/// A path without a slash has no parent.
+/// Splits a path into the parent's path and the node's name. The parent of `/a` is written `""`
+/// here, as in snapshots. A path without a slash has no parent.
 #[must_use]
 pub fn split(path: &str) -> Option<(&str, &str)> {
     path.rsplit_once('/')

@@ -1,6 +1,7 @@
 //! Answers reads from the current tree (docs/reference/protocol.md §2.6–§2.8).
 //!
-//! [`read`] answers every read request and registers its watch in the same step. [`PlainRead`] is the fast path.
+//! [`read`] answers every read request and registers its watch in the same step. [`PlainRead`] is
+//! the fast path.
 
 mod plain;
 mod reply;
@@ -92,8 +93,9 @@ pub fn needs_watches(request: &Request) -> bool {
     }
 }
 
-/// Answers a read. For `setWatches`, `missed` receives the events that the client has missed; send them before the
-/// reply, with the zxid −1. Returns [`ErrorCode::UNIMPLEMENTED`] if the request is not a read.
+/// Answers a read. For `setWatches`, `missed` receives the events that the client has missed; send
+/// them before the reply, with the zxid −1. Returns [`ErrorCode::UNIMPLEMENTED`] if the request is
+/// not a read.
 pub fn read(
     replica: &Replica,
     watches: &mut WatchTable,
@@ -210,7 +212,8 @@ fn children(
     Ok(response)
 }
 
-/// Leaves out the watches that are [out of the client's reach](out_of_reach), because missed events would tell it about those nodes.
+/// Leaves out the watches that are [out of the client's reach](out_of_reach), because missed events
+/// would tell it about those nodes.
 fn set_watches(
     replica: &Replica,
     watches: &mut WatchTable,
@@ -244,8 +247,9 @@ fn set_watches(
 
 /// The zxid for the reply to a `setWatches` that has been carried out.
 ///
-/// A client restores its watches from the last zxid that it has seen. So while events may wait for its login, the reply to `setWatches`
-/// keeps that zxid where it was. Otherwise a connection that breaks before the login would lose those events.
+/// A client restores its watches from the last zxid that it has seen. So while events may wait for
+/// its login, the reply to `setWatches` keeps that zxid where it was. Otherwise a connection that
+/// breaks before the login would lose those events.
 #[must_use]
 pub fn zxid_of_restored(
     replica: &Replica,
@@ -260,7 +264,8 @@ pub fn zxid_of_restored(
     }
 }
 
-/// Checks some of the client's [due watches](WatchTable::has_due), and returns the events that it may hear now.
+/// Checks some of the client's [due watches](WatchTable::has_due), and returns the events that it
+/// may hear now.
 pub fn check_due(
     replica: &Replica,
     watches: &mut WatchTable,
@@ -274,8 +279,9 @@ pub fn check_due(
     })
 }
 
-/// The part of a `setWatches` with this body that [`read`] leaves out, if there is one. A client may send its watches before it logs
-/// in, so read that part again when the client has a new identity.
+/// The part of a `setWatches` with this body that [`read`] leaves out, if there is one. A client
+/// may send its watches before it logs in, so read that part again when the client has a new
+/// identity.
 #[must_use]
 pub fn out_of_reach(replica: &Replica, ids: &[Id], op: OpCode, body: Bytes) -> Option<Request> {
     let reach = replica.reach(ids);
@@ -410,8 +416,8 @@ fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<Mu
     results
 }
 
-/// True if this answer says that the client has asked for too much for one step. It may still fit into a
-/// [`LongRead`](super::long_read::LongRead).
+/// True if this answer says that the client has asked for too much for one step. It may still fit
+/// into a [`LongRead`](super::long_read::LongRead).
 #[must_use]
 pub fn is_too_long(request: &Request, answer: &Result<Response, ErrorCode>) -> bool {
     match (request.op(), answer) {
@@ -451,10 +457,12 @@ fn add_watch(
     Ok(Response::Code(ErrorCode::OK))
 }
 
-/// True if the body of a `getChildren` request names a node with more than [`limits::LONG_LIST`] children.
+/// True if the body of a `getChildren` request names a node with more than [`limits::LONG_LIST`]
+/// children.
 #[must_use]
 pub fn is_long_list(replica: &Replica, body: &[u8]) -> bool {
-    // As in decoding, null is the empty path, which names the root, and text that is not valid is repaired.
+    // As in decoding, null is the empty path, which names the root, and text that is not valid is
+    // repaired.
     let path = body.split_first_chunk();
     let path = path.and_then(|(len, rest)| rest.get(..i32::from_be_bytes(*len).max(0) as usize));
     let node = path.and_then(|path| replica.tree().get(&jute::text(path)));

@@ -1,5 +1,5 @@
-//! Slots that are numbered by a `u32`. They are allocated in chunks, so growing copies nothing, and no
-//! write pays for their number. A chunk whose slots are all vacant gives its memory back.
+//! Slots that are numbered by a `u32`. They are allocated in chunks, so growing copies nothing, and
+//! no write pays for their number. A chunk whose slots are all vacant gives its memory back.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -16,7 +16,8 @@ pub(super) struct Slab<T> {
     free: Vec<Vec<u32>>,
     /// The chunks that have room. The lowest is filled first, so that the others can become empty.
     open: BinaryHeap<Reverse<usize>>,
-    /// Stands in for the slots whose memory was given back. Snapshots and lists of watches still look at them.
+    /// Stands in for the slots whose memory was given back. Snapshots and lists of watches still
+    /// look at them.
     vacant: Option<T>,
     len: usize,
     /// The length of all lists in `free`.
@@ -57,7 +58,8 @@ impl<T> Slab<T> {
         self.vacant_slots * (size_of::<T>() + size_of::<u32>() + more)
     }
 
-    /// True if this slot's chunk has many vacant ones, and its value would get a lower chunk if it were inserted again.
+    /// True if this slot's chunk has many vacant ones, and its value would get a lower chunk if it
+    /// were inserted again.
     pub(super) fn is_stray(&self, slot: u32) -> bool {
         let at = slot as usize / Self::CHUNK;
         self.free[at].len() > Self::CHUNK / 64 && self.open.peek().is_some_and(|it| it.0 < at)

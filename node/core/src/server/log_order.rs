@@ -1,7 +1,7 @@
 //! The order of requests to the log while a snapshot replaces the whole history.
 //!
-//! Writing such a snapshot takes time. Requests that the peer makes meanwhile come after it, so they wait here. They
-//! are void if the peer asks for another such snapshot.
+//! Writing such a snapshot takes time. Requests that the peer makes meanwhile come after it, so
+//! they wait here. They are void if the peer asks for another such snapshot.
 //!
 //! ```text
 //!                     a snapshot is due
@@ -19,7 +19,8 @@ use crate::zxid::Zxid;
 pub struct LogOrder {
     /// The snapshot that is being written or installed.
     replacing: Option<Zxid>,
-    /// Requests that wait for it: those that follow it, or a later snapshot and those that follow that one.
+    /// Requests that wait for it: those that follow it, or a later snapshot and those that follow
+    /// that one.
     waiting: VecDeque<LogCommand>,
     /// The size of their transactions.
     bytes: usize,
@@ -36,7 +37,8 @@ impl LogOrder {
         self.waiting.push_back(command);
     }
 
-    /// Takes the next command to carry out. After [`LogCommand::Replace`] there is none until its end is reported.
+    /// Takes the next command to carry out. After [`LogCommand::Replace`] there is none until its
+    /// end is reported.
     pub(super) fn take_due(&mut self) -> Option<LogCommand> {
         if self.replacing.is_some() {
             return None;
@@ -61,8 +63,9 @@ impl LogOrder {
         self.replacing.is_some()
     }
 
-    /// The zxid to report when the snapshot has replaced the history, or `None` if the peer has asked for a later
-    /// snapshot since. That may have the same zxid, and the peer could not tell them apart.
+    /// The zxid to report when the snapshot has replaced the history, or `None` if the peer has
+    /// asked for a later snapshot since. That may have the same zxid, and the peer could not tell
+    /// them apart.
     #[must_use]
     pub fn to_report(&self) -> Option<Zxid> {
         self.replacing.filter(|_| !self.is_overtaken())
@@ -75,8 +78,8 @@ impl LogOrder {
         replaced
     }
 
-    /// Notes that the replica was replaced while it was being written, so there is no snapshot. The new replica is to
-    /// be written instead.
+    /// Notes that the replica was replaced while it was being written, so there is no snapshot. The
+    /// new replica is to be written instead.
     pub(super) fn superseded(&mut self) {
         if let Some(asked) = self.replacing.take()
             && !self.is_overtaken()
@@ -163,7 +166,8 @@ mod tests {
         }
         order.superseded();
         assert_eq!(due(&mut order), [replace(7)]);
-        // Nobody has asked for another snapshot, but the peer still waits for this one to be on disk.
+        // Nobody has asked for another snapshot, but the peer still waits for this one to be on
+        // disk.
         order.superseded();
         assert_eq!(due(&mut order), [replace(7)]);
         assert_eq!(order.installed(), Some(Zxid(7)));

@@ -1,15 +1,17 @@
 //! One server's loop, without its thread, sockets and files.
 //!
-//! Whatever happens comes in as an [`Event`], one at a time; what is to be done comes out as [`Step`]s, in order. The
-//! program around it only carries out these steps: `node::driver` in a real server, the simulator in the tests.
+//! Whatever happens comes in as an [`Event`], one at a time; what is to be done comes out as
+//! [`Step`]s, in order. The program around it only carries out these steps: `node::driver` in a
+//! real server, the simulator in the tests.
 //!
 //! ```text
 //!   loop:  events ──► step ──► steps, carried out in order ──► the event that follows from them, if any
 //!          no more events in this batch ──► end_batch
 //! ```
 //!
-//! Changes to the replica are queued as [`Work`], and performed together at the end of a batch. If they are very many, the
-//! rest waits for the end of the next. They are performed earlier if something must read or replace the replica.
+//! Changes to the replica are queued as [`Work`], and performed together at the end of a batch. If
+//! they are very many, the rest waits for the end of the next. They are performed earlier if
+//! something must read or replace the replica.
 
 pub mod log_order;
 mod snapshots;
@@ -64,10 +66,11 @@ pub enum DiskReport {
     Truncated(Zxid),
     /// The log has no transaction to truncate to. Nothing was changed.
     NotTruncated,
-    /// The replica was loaded from the disk again. The log ends here; `None` means where the replica does.
+    /// The replica was loaded from the disk again. The log ends here; `None` means where the
+    /// replica does.
     Reloaded(Option<Zxid>),
-    /// The snapshot that is to replace the history is written, up to this zxid. `None` means that the replica was
-    /// replaced meanwhile, so there is no such snapshot.
+    /// The snapshot that is to replace the history is written, up to this zxid. `None` means that
+    /// the replica was replaced meanwhile, so there is no such snapshot.
     ReplacementWritten(Option<Zxid>),
     /// The snapshot that was written has replaced the history.
     ReplacementInstalled,
@@ -163,7 +166,8 @@ impl Server {
         }
     }
 
-    /// Takes snapshots by the size of the log relative to the tree. The log that the start has replayed counts, too.
+    /// Takes snapshots by the size of the log relative to the tree. The log that the start has
+    /// replayed counts, too.
     pub fn take_snapshots_by_size(
         &mut self,
         replica: &Replica,
@@ -198,9 +202,10 @@ impl Server {
         &self.work
     }
 
-    /// True if the server must first be told which clients were active ([`member::Event::Touched`]). On a leader that is
-    /// so before each tick, because a tick may end sessions. The reports of other servers need less precision, and the
-    /// leader asks for them much more often.
+    /// True if the server must first be told which clients were active
+    /// ([`member::Event::Touched`]). On a leader that is so before each tick, because a tick may
+    /// end sessions. The reports of other servers need less precision, and the leader asks for them
+    /// much more often.
     pub fn asks_for_activity(&mut self, input: &Input, now: impl FnOnce() -> Time) -> bool {
         let uses_it = matches!(
             input,
@@ -230,9 +235,9 @@ impl Server {
         }
     }
 
-    /// Ends a batch: performs the work, and takes a snapshot if it is time. Stops after `most` changes to the tree, because
-    /// nobody is served meanwhile, not even the other servers. The rest is left for the end of the next batch
-    /// ([`work`](Self::work)).
+    /// Ends a batch: performs the work, and takes a snapshot if it is time. Stops after `most`
+    /// changes to the tree, because nobody is served meanwhile, not even the other servers. The
+    /// rest is left for the end of the next batch ([`work`](Self::work)).
     pub fn end_batch(&mut self, clock: Clock, most: usize, out: &mut Output) {
         let unheard = self.member.take_unheard_if_late(clock.now);
         self.put_back(unheard.into_iter().map(Work::Close));
@@ -250,7 +255,8 @@ impl Server {
         }
     }
 
-    /// Lets sessions last for this many of their timeouts after a new leader begins or a follower goes.
+    /// Lets sessions last for this many of their timeouts after a new leader begins or a follower
+    /// goes.
     pub fn set_session_grace(&mut self, timeouts: u32) {
         self.member.session_grace = timeouts;
     }
@@ -287,7 +293,8 @@ impl Server {
         self.end_batch(clock, most, out);
     }
 
-    /// Puts work at the front of the queue, such as work from [`end_batch`](Self::end_batch) that was not done in time.
+    /// Puts work at the front of the queue, such as work from [`end_batch`](Self::end_batch) that
+    /// was not done in time.
     pub fn put_back(&mut self, rest: impl DoubleEndedIterator<Item = Work>) {
         rest.rev().for_each(|work| self.work.push_front(work));
     }
@@ -328,7 +335,8 @@ impl Server {
                 }
             }
         }
-        // These clients must find another server in time, and the work before them can take seconds.
+        // These clients must find another server in time, and the work before them can take
+        // seconds.
         self.put_back(overdue.into_iter());
         if std::mem::take(&mut self.actions.settle) {
             self.perform(out);

@@ -1,8 +1,9 @@
 //! When to take a snapshot, so that a restart need not replay a long log.
 //!
-//! A snapshot costs as much as the tree is large. So unless `snapCount` is set, one that is due waits until the log is twice as large
-//! as the tree, which bounds its cost for each write. With few writes that would leave a long log for hours, so the wait also
-//! ends after a time that grows with the tree.
+//! A snapshot costs as much as the tree is large. So unless `snapCount` is set, one that is due
+//! waits until the log is twice as large as the tree, which bounds its cost for each write. With
+//! few writes that would leave a long log for hours, so the wait also ends after a time that grows
+//! with the tree.
 
 use crate::zxid::{ServerId, Time};
 
@@ -12,7 +13,8 @@ const RETRY_MS: u64 = 60_000;
 /// A log of this size is worth a snapshot, however few transactions it has.
 const LONG_LOG_BYTES: u64 = 256 << 20;
 
-/// The log may be this many times as large as the tree. More makes heavy writes faster, and a restart after them slower.
+/// The log may be this many times as large as the tree. More makes heavy writes faster, and a
+/// restart after them slower.
 const LOG_PER_TREE: u64 = 2;
 
 /// The wait ends after a second for each 4 MB of the tree.
@@ -109,8 +111,8 @@ impl Snapshots {
         self.retry_at = Some(now.after(RETRY_MS));
     }
 
-    /// True if it is time for a snapshot. `chance` varies the threshold between half and all of the settings, so that
-    /// the servers of an ensemble do not all write one at the same time.
+    /// True if it is time for a snapshot. `chance` varies the threshold between half and all of the
+    /// settings, so that the servers of an ensemble do not all write one at the same time.
     pub(super) fn is_due(&self, now: Time, chance: u16) -> bool {
         let chance = chance.wrapping_add(self.offset);
         let after = |limit: u64| limit / 2 + limit / 2 * u64::from(chance) / u64::from(u16::MAX);

@@ -8,8 +8,8 @@ use crate::liveness::promises::{
     power_off, start_without_disk,
 };
 
-/// The old leader is one of Apache's, and is suspended together with server 1. When it wakes, it answers server 1 before it
-/// notices that nobody else follows it any more.
+/// The old leader is one of Apache's, and is suspended together with server 1. When it wakes, it
+/// answers server 1 before it notices that nobody else follows it any more.
 #[test]
 fn an_apache_leader_that_was_suspended_proves_nothing() {
     let mut net = led_by_the_leader();
@@ -41,7 +41,8 @@ fn an_apache_leader_that_was_suspended_proves_nothing() {
     come_back(net, old, down, written, 10_000);
 }
 
-/// Server 1 acknowledges a write, and loses its disk before another server has the write. Apache's leaders still count that ack.
+/// Server 1 acknowledges a write, and loses its disk before another server has the write. Apache's
+/// leaders still count that ack.
 #[test]
 fn a_server_has_again_what_it_acknowledged_before_it_votes() {
     let mut net = led_by_the_leader();

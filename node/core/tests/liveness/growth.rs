@@ -1,4 +1,5 @@
-//! An ensemble grows as the operator does it: a server with an empty disk catches up, and then gets a vote.
+//! An ensemble grows as the operator does it: a server with an empty disk catches up, and then gets
+//! a vote.
 
 use node_core::peer::Recovered;
 use node_core::peer::effect::Input;
@@ -9,7 +10,8 @@ use crate::liveness::promises::peer;
 use crate::liveness::reconfig::{observer, voter, write};
 use crate::liveness::{FOUR, ONE, THREE, TWO};
 
-/// Each flush takes 10 ms, and another write arrives in that time. So the disk never has the whole history.
+/// Each flush takes 10 ms, and another write arrives in that time. So the disk never has the whole
+/// history.
 #[test]
 fn a_new_server_catches_up_though_writes_never_pause() {
     for line in [observer(FOUR), voter(FOUR)] {

@@ -1,4 +1,5 @@
-//! Faults that have lasted for long must not slow down the ensemble once they are over, nor may those that only some servers have.
+//! Faults that have lasted for long must not slow down the ensemble once they are over, nor may
+//! those that only some servers have.
 
 use node_core::peer::effect::Input;
 use node_core::peer::history_state::HistoryState;
@@ -10,8 +11,8 @@ use crate::liveness::net::Net;
 use crate::liveness::promises::power_off;
 use crate::liveness::{FIVE, FOUR, ONE, SERVES_WITHIN_MS, STUCK_MS, THREE, TWO, slowest};
 
-/// Of seven servers, only 1, 2 and 7 run for a while. Then 3 and 4 start, and with 1 and 2 they are a quorum in which all
-/// are well. Server 7 reaches only server 1.
+/// Of seven servers, only 1, 2 and 7 run for a while. Then 3 and 4 start, and with 1 and 2 they are
+/// a quorum in which all are well. Server 7 reaches only server 1.
 #[test]
 fn a_long_search_for_a_quorum_does_not_delay_one_that_is_there() {
     let (ms, seed) = slowest(0..50, |seed| {
@@ -31,8 +32,8 @@ fn a_long_search_for_a_quorum_does_not_delay_one_that_is_there() {
     assert!(ms < 2 * SERVES_WITHIN_MS, "{ms} ms with seed {seed}");
 }
 
-/// The leader dies. While server 4 begins a new epoch, it loses its connections to servers 2 and 3. Those two and server 1
-/// are well, and a quorum.
+/// The leader dies. While server 4 begins a new epoch, it loses its connections to servers 2 and 3.
+/// Those two and server 1 are well, and a quorum.
 #[test]
 fn a_leader_that_never_served_does_not_keep_a_follower_that_others_need() {
     let (ms, at_ms) = slowest(0..200, |at_ms| {
@@ -50,9 +51,9 @@ fn a_leader_that_never_served_does_not_keep_a_follower_that_others_need() {
     );
 }
 
-/// Server 2 is gone. For a minute, server 1 does not reach server 3, nor server 4 server 5. So no three servers reach each
-/// other, and servers 4 and 5 are elected again and again, but nobody follows. Then servers 1, 4 and 5 are a quorum in which
-/// all are well.
+/// Server 2 is gone. For a minute, server 1 does not reach server 3, nor server 4 server 5. So no
+/// three servers reach each other, and servers 4 and 5 are elected again and again, but nobody
+/// follows. Then servers 1, 4 and 5 are a quorum in which all are well.
 #[test]
 fn leaders_without_followers_do_not_wait_for_long_because_of_faults_that_are_over() {
     let (ms, seed) = slowest(0..100, |seed| {
@@ -75,7 +76,8 @@ fn leaders_without_followers_do_not_wait_for_long_because_of_faults_that_are_ove
     assert!(ms < 3 * SERVES_WITHIN_MS, "{ms} ms with seed {seed}");
 }
 
-/// Server 2 has the newest history, but nobody can connect to its quorum port. The other two are well.
+/// Server 2 has the newest history, but nobody can connect to its quorum port. The other two are
+/// well.
 #[test]
 fn a_leader_whose_port_nobody_gets_to_does_not_call_the_others_back() {
     let (ms, seed) = slowest(0..100, |seed| {
@@ -104,7 +106,8 @@ fn a_leader_whose_port_nobody_gets_to_does_not_call_the_others_back() {
     assert!(ms < 5 * SERVES_WITHIN_MS, "{ms} ms with seed {seed}");
 }
 
-/// Servers 1 and 2 are a quorum, and their disks need `save_ms` to save an epoch. Server 3 crashes whenever it was started.
+/// Servers 1 and 2 are a quorum, and their disks need `save_ms` to save an epoch. Server 3 crashes
+/// whenever it was started.
 fn slow_disks(save_ms: u64, restarts_every_ms: u64) -> u64 {
     let mut net = Net::started(3);
     for id in [ONE, TWO] {
@@ -121,7 +124,8 @@ fn slow_disks(save_ms: u64, restarts_every_ms: u64) -> u64 {
     net.now - begin
 }
 
-/// Leader and learner allow each other longer silences with each attempt. A third server must not make them begin again.
+/// Leader and learner allow each other longer silences with each attempt. A third server must not
+/// make them begin again.
 #[test]
 fn a_server_that_crashes_all_the_time_does_not_keep_the_others_from_serving() {
     for save_ms in [1_500, 3_000] {
@@ -135,7 +139,8 @@ fn a_server_that_crashes_all_the_time_does_not_keep_the_others_from_serving() {
     }
 }
 
-/// Two of three servers are left, and each message between them takes up to 300 ms. They are a quorum, and both are well.
+/// Two of three servers are left, and each message between them takes up to 300 ms. They are a
+/// quorum, and both are well.
 #[test]
 fn two_servers_on_a_slow_network_do_not_avoid_each_other_for_long() {
     let (ms, seed) = slowest(0..400, |seed| {
@@ -150,8 +155,8 @@ fn two_servers_on_a_slow_network_do_not_avoid_each_other_for_long() {
     assert!(ms < 7 * SERVES_WITHIN_MS, "{ms} ms with seed {seed}");
 }
 
-/// Server 3 is gone, and only server 2 can lead, because it has a write that server 1 lacks. For minutes, server 1 cannot connect
-/// to its quorum port.
+/// Server 3 is gone, and only server 2 can lead, because it has a write that server 1 lacks. For
+/// minutes, server 1 cannot connect to its quorum port.
 #[test]
 fn the_only_server_that_can_lead_is_not_avoided_for_long() {
     let (ms, seed) = slowest(0..100, |seed| {
@@ -171,7 +176,8 @@ fn the_only_server_that_can_lead_is_not_avoided_for_long() {
     assert!(ms < 3 * SERVES_WITHIN_MS, "{ms} ms with seed {seed}");
 }
 
-/// The leader's disk hangs, and it reaches only a bare majority, so it commits nothing. The others are a quorum without it.
+/// The leader's disk hangs, and it reaches only a bare majority, so it commits nothing. The others
+/// are a quorum without it.
 #[test]
 fn followers_leave_a_leader_that_commits_nothing_if_others_wait_for_them() {
     for voters in [3, 5, 7] {
@@ -190,8 +196,9 @@ fn followers_leave_a_leader_that_commits_nothing_if_others_wait_for_them() {
     }
 }
 
-/// A bare majority is left, and only its old leader can lead, because it has a write that the others lack. They lose it at
-/// different times, and avoid it for a while. Then they must all back it at once.
+/// A bare majority is left, and only its old leader can lead, because it has a write that the
+/// others lack. They lose it at different times, and avoid it for a while. Then they must all back
+/// it at once.
 #[test]
 fn the_only_server_that_can_lead_is_not_given_up_in_turn() {
     let (ms, seed) = slowest(0..300, |seed| {
@@ -218,8 +225,8 @@ fn the_only_server_that_can_lead_is_not_given_up_in_turn() {
     assert!(ms < 5_000, "{ms} ms with seed {seed}");
 }
 
-/// Server 1 loses its disk and gets everything back, but server 2 is not told. Later these two are left, and only server 2 can
-/// lead. Their first connection breaks at once.
+/// Server 1 loses its disk and gets everything back, but server 2 is not told. Later these two are
+/// left, and only server 2 can lead. Their first connection breaks at once.
 #[test]
 fn a_server_that_once_lost_its_disk_counts_on_a_new_connection() {
     let (ms, case) = slowest(0..40, |case| {

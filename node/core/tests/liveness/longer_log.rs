@@ -7,8 +7,9 @@ use crate::liveness::promises::peer;
 use crate::liveness::reconfig::write;
 use crate::liveness::{ONE, THREE, TWO};
 
-/// Server 3 leads, and is suspended with two writes under way. Server 2 has logged the first. Server 1 promises to follow
-/// server 2, and begins to flush that write. Then server 3 wakes, and calls server 2 as well.
+/// Server 3 leads, and is suspended with two writes under way. Server 2 has logged the first.
+/// Server 1 promises to follow server 2, and begins to flush that write. Then server 3 wakes, and
+/// calls server 2 as well.
 fn while_server_1_flushes(is_apache: bool) -> Net {
     let mut net = Net::started(3);
     if is_apache {

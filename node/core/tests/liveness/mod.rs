@@ -1,5 +1,5 @@
-//! Tests that a lost server is noticed soon, that a slow one is not taken for lost, and that servers elect a leader
-//! whenever they can.
+//! Tests that a lost server is noticed soon, that a slow one is not taken for lost, and that
+//! servers elect a leader whenever they can.
 
 mod apache_leads;
 mod growth;
@@ -46,7 +46,8 @@ fn a_leader_that_hangs_is_replaced_and_follows_when_it_wakes() {
         let ms = net.time_to_write(old);
         assert!(ms < 1_500, "{voters} servers: {ms} ms");
         net.run_for(10_000);
-        // Until it hears from another server, it cannot know that its data is old, only that it may be.
+        // Until it hears from another server, it cannot know that its data is old, only that it may
+        // be.
         let until = net.servers[&old].peer.as_ref().unwrap().fresh_until();
         assert!(until < Time(net.now - 9_000), "{until:?}");
         net.resume(old);
@@ -73,7 +74,8 @@ fn a_voter_that_promised_a_later_epoch_to_nobody_is_taken_in() {
     assert!(looked.max() <= Some(3), "{:?}", net.elections());
 }
 
-/// Limits apply to silence, and a server that sends or receives a large snapshot over a slow line is not silent.
+/// Limits apply to silence, and a server that sends or receives a large snapshot over a slow line
+/// is not silent.
 #[test]
 fn a_snapshot_may_take_longer_than_a_learner_may_be_silent() {
     let mut net = Net::started(3);
@@ -92,7 +94,8 @@ fn a_snapshot_may_take_longer_than_a_learner_may_be_silent() {
     assert_eq!(net.serving(), 3);
 }
 
-/// An Apache leader begins to forward proposals a moment before it takes the snapshot for a learner.
+/// An Apache leader begins to forward proposals a moment before it takes the snapshot for a
+/// learner.
 #[test]
 fn what_is_in_the_snapshot_already_may_be_sent_again() {
     let mut net = Net::started(3);
@@ -107,8 +110,8 @@ fn what_is_in_the_snapshot_already_may_be_sent_again() {
     assert_eq!(net.servers[&ONE].looked, ["started"]);
 }
 
-/// Nobody relies on a promise that the server has forgotten, and the others say so. After that it needs no leader to get its
-/// vote back.
+/// Nobody relies on a promise that the server has forgotten, and the others say so. After that it
+/// needs no leader to get its vote back.
 #[test]
 fn who_was_given_everything_votes_though_the_giver_is_gone() {
     let mut net = Net::started(3);
@@ -172,8 +175,8 @@ fn a_leader_without_a_quorum_stops_at_once() {
     assert_eq!((net.leader(), net.serving()), (Some(FOUR), 5));
 }
 
-/// Server 5 has the greatest id, is up to date and reaches only server 1. Apache's servers never elect a leader in this
-/// case.
+/// Server 5 has the greatest id, is up to date and reaches only server 1. Apache's servers never
+/// elect a leader in this case.
 fn partial_partition(noticed_before: u64) -> u64 {
     let mut net = Net::started(5);
     net.stop(FIVE);
@@ -212,7 +215,8 @@ fn a_leader_whose_port_nobody_gets_to_is_not_waited_for_long() {
     assert_eq!(net.leader(), Some(ONE));
 }
 
-/// The leader dies. While the other two begin a new epoch, their connection is reset. Both are well all the time.
+/// The leader dies. While the other two begin a new epoch, their connection is reset. Both are well
+/// all the time.
 #[test]
 fn a_leader_that_loses_its_only_follower_before_it_serves_does_not_wait_for_it() {
     for at_ms in depth::share(0..150) {
@@ -226,8 +230,8 @@ fn a_leader_that_loses_its_only_follower_before_it_serves_does_not_wait_for_it()
     }
 }
 
-/// For half a minute, nobody can connect to a quorum port, so many leaders in a row do not get to serve. Then everything
-/// works again, but one connection is reset during the next election.
+/// For half a minute, nobody can connect to a quorum port, so many leaders in a row do not get to
+/// serve. Then everything works again, but one connection is reset during the next election.
 #[test]
 fn a_reset_costs_no_more_because_of_faults_that_are_over() {
     let (ms, at_ms) = slowest(0..500, |at_ms| {
@@ -247,7 +251,8 @@ fn a_reset_costs_no_more_because_of_faults_that_are_over() {
     );
 }
 
-/// The leader hands over. Soon after, the server that was elected loses power, and its connections stay open.
+/// The leader hands over. Soon after, the server that was elected loses power, and its connections
+/// stay open.
 #[test]
 fn a_new_leader_that_falls_silent_is_replaced_as_soon_as_an_old_one() {
     let (ms, after_ms) = slowest(0..500, |after_ms| {
@@ -387,8 +392,9 @@ fn who_may_not_vote_asks_often_who_leads() {
     assert!(net.run_until(until, |net| !net.is_looking(ONE)));
 }
 
-/// Runs with one fully connected quorum and random other connections, in each direction. Then the leader dies, which is
-/// not in that quorum. Returns true if the faults were known before, and how long there was no leader.
+/// Runs with one fully connected quorum and random other connections, in each direction. Then the
+/// leader dies, which is not in that quorum. Returns true if the faults were known before, and how
+/// long there was no leader.
 fn any_network(seed: u64) -> (bool, u64) {
     let mut net = Net::started([3, 5, 5, 7][seed as usize % 4]);
     net.seed(seed);
@@ -494,7 +500,8 @@ fn a_leader_stays_while_nobody_else_could_commit() {
         }
         net.propose();
         net.run_for(60_000);
-        // Reads continue, no learner was dropped for a write that cannot be committed, and no write was acknowledged.
+        // Reads continue, no learner was dropped for a write that cannot be committed, and no write
+        // was acknowledged.
         assert_eq!((net.leader(), committed(&net)), (Some(THREE), before));
         assert_eq!(net.serving(), if blocked == 1 { 2 } else { 3 });
         for id in [ONE, TWO, THREE].into_iter().rev().take(blocked) {

@@ -1,5 +1,5 @@
-//! Servers without disks and clients, on a network whose connections break like real ones: late, and for both sides if
-//! one direction fails. Nothing is random unless a test asks for it.
+//! Servers without disks and clients, on a network whose connections break like real ones: late,
+//! and for both sides if one direction fails. Nothing is random unless a test asks for it.
 
 mod faults;
 mod snapshots;
@@ -15,12 +15,14 @@ use node_core::proto::quorum::{PROTOCOL_VERSION, Packet, Proposal};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
 
-/// An election connection that does not work in both directions breaks within this time: after a second of unanswered
-/// probes or unacknowledged data, which may start up to a second after the fault.
+/// An election connection that does not work in both directions breaks within this time: after a
+/// second of unanswered probes or unacknowledged data, which may start up to a second after the
+/// fault.
 pub(crate) const NOTICED_MS: u64 = 2_000;
 /// The same if data is in flight.
 const UNACKNOWLEDGED_MS: u64 = 1_000;
-/// The same for a learner's connection to its leader, and for the leader's to a learner: `syncLimit`.
+/// The same for a learner's connection to its leader, and for the leader's to a learner:
+/// `syncLimit`.
 fn unacknowledged_ms(link: LinkId) -> u64 {
     if link.is_dialled() { 2_000 } else { 10_000 }
 }
@@ -74,10 +76,12 @@ pub(crate) struct Net {
     blocked: BTreeSet<(ServerId, ServerId)>,
     /// Pairs of servers where the first cannot connect to the quorum port of the second.
     pub(crate) refused: BTreeSet<(ServerId, ServerId)>,
-    /// Leaders that do as Apache's: they put the last seen configuration into NEWLEADER, although it may not be committed,
-    /// repeat transactions that are in their snapshot already, and keep no record of moves.
+    /// Leaders that do as Apache's: they put the last seen configuration into NEWLEADER, although
+    /// it may not be committed, repeat transactions that are in their snapshot already, and keep no
+    /// record of moves.
     pub(crate) of_apache: BTreeSet<ServerId>,
-    /// Learners that do as Apache's: they get no pings before they serve, and wait `initLimit` for the history.
+    /// Learners that do as Apache's: they get no pings before they serve, and wait `initLimit` for
+    /// the history.
     pub(crate) learners_of_apache: BTreeSet<ServerId>,
     links: BTreeMap<End, End>,
     events: BTreeMap<(u64, u64), (ServerId, What)>,

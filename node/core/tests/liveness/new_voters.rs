@@ -1,4 +1,5 @@
-//! An observer forgets a promise, and then gets a vote. Nobody may rely on that promise any more when it acknowledges writes.
+//! An observer forgets a promise, and then gets a vote. Nobody may rely on that promise any more
+//! when it acknowledges writes.
 
 use node_core::peer::effect::Input;
 use node_core::peer::history_state::HistoryState;
@@ -16,8 +17,8 @@ use crate::liveness::{ONE, THREE, TWO};
 /// It observes, and shall get a vote.
 const NEW: ServerId = ServerId(6);
 
-/// The candidate is elected, and collects promises. Its configuration gives server 6 a vote, which is not committed yet. Returns
-/// the epoch that it wants to begin.
+/// The candidate is elected, and collects promises. Its configuration gives server 6 a vote, which
+/// is not committed yet. Returns the epoch that it wants to begin.
 fn hears_of_an_epoch(loses_disk: bool) -> (Net, Epoch) {
     let voters = [LOSER, OTHER, LOYAL, LEADER, CANDIDATE];
     let mut net = Net::reconfigurable(6, &(voters.map(voter).concat() + &observer(NEW)));
@@ -37,7 +38,8 @@ fn hears_of_an_epoch(loses_disk: bool) -> (Net, Epoch) {
     // From now on, the leader allows this server longer silences for a while.
     net.stop_for(CANDIDATE, 1_000);
     net.run_for(1_200);
-    // The leader's disk is slow, so the new configuration has no quorum yet. The candidate has it, and is cut off.
+    // The leader's disk is slow, so the new configuration has no quorum yet. The candidate has it,
+    // and is cut off.
     net.block_disk(LEADER, 1_000_000);
     let members = [OTHER, LOYAL, LEADER, CANDIDATE, NEW].map(voter).concat() + &observer(LOSER);
     let change = reconfigure(&mut net, LEADER, &members);
@@ -56,8 +58,9 @@ fn hears_of_an_epoch(loses_disk: bool) -> (Net, Epoch) {
     (net, begun)
 }
 
-/// Server 6 shall replace server 1. As an observer it promises the candidate to follow the next epoch, and forgets that. Soon
-/// after, it gets its vote, and acknowledges writes of the old leader.
+/// Server 6 shall replace server 1. As an observer it promises the candidate to follow the next
+/// epoch, and forgets that. Soon after, it gets its vote, and acknowledges writes of the old
+/// leader.
 fn forgets_a_promise_before_it_gets_a_vote(loses_disk: bool) {
     let (mut net, begun) = hears_of_an_epoch(loses_disk);
     // Server 6 connects, and promises to follow the new epoch. Then its power fails.
@@ -87,7 +90,8 @@ fn forgets_a_promise_before_it_gets_a_vote(loses_disk: bool) {
     net.start_with(NEW, forgot);
     let serves = |net: &Net| net.servers[&NEW].serving;
     assert!(net.run_until(net.now + 500, serves), "got nothing");
-    // The new configuration is committed, but server 2 does not hear of that. It follows the candidate again.
+    // The new configuration is committed, but server 2 does not hear of that. It follows the
+    // candidate again.
     for id in [LOYAL, LEADER, NEW] {
         net.stall(id, OTHER, 1_000);
     }
@@ -121,13 +125,15 @@ fn a_promise_that_an_observer_has_lost_with_its_disk_costs_no_write() {
     forgets_a_promise_before_it_gets_a_vote(true);
 }
 
-/// An observer with `syncEnabled=false` has nothing on disk. So it forgets its promises whenever it restarts.
+/// An observer with `syncEnabled=false` has nothing on disk. So it forgets its promises whenever it
+/// restarts.
 #[test]
 fn a_promise_of_an_observer_without_a_disk_costs_no_write() {
     forgets_a_promise_before_it_gets_a_vote(false);
 }
 
-/// Three of five new servers elect a leader. The other two come a moment later. Neither can vouch for the other.
+/// Three of five new servers elect a leader. The other two come a moment later. Neither can vouch
+/// for the other.
 #[test]
 fn all_servers_of_a_new_ensemble_vote_soon() {
     let mut net = Net::stopped(5, |_| Timing::default());
@@ -148,7 +154,8 @@ fn all_servers_of_a_new_ensemble_vote_soon() {
     assert!(net.run_until(net.now + 3_000, vote), "some have no vote");
 }
 
-/// Each server has seen that all are empty, so it needs no history from the leader to keep its vote.
+/// Each server has seen that all are empty, so it needs no history from the leader to keep its
+/// vote.
 #[test]
 fn a_new_ensemble_outlives_a_first_leader_that_has_sent_nothing() {
     let mut net = Net::stopped(3, |_| Timing::default());

@@ -9,7 +9,8 @@ use crate::liveness::promises::{peer, start_without_disk};
 use crate::liveness::reconfig::{reconfigure, voter, write};
 use crate::liveness::{FOUR, ONE, THREE, TWO};
 
-/// Server 1 got its history from a leader, and has run ever since. With its later epoch it would win any election.
+/// Server 1 got its history from a leader, and has run ever since. With its later epoch it would
+/// win any election.
 #[test]
 fn an_earlier_repair_does_not_give_an_overruled_server_its_vote_back() {
     let mut net = Net::stopped(3, |_| Timing::default());
@@ -46,7 +47,8 @@ fn an_earlier_repair_does_not_give_an_overruled_server_its_vote_back() {
     assert_eq!(peer(&net, ONE).history_state(), HistoryState::Lost);
 }
 
-/// Server 3 sleeps through the election of its successor. Whenever it wakes for a moment, it says that it leads.
+/// Server 3 sleeps through the election of its successor. Whenever it wakes for a moment, it says
+/// that it leads.
 #[test]
 fn a_deposed_leader_without_followers_overrules_nobody() {
     let mut net = Net::started(3);
@@ -67,7 +69,8 @@ fn a_deposed_leader_without_followers_overrules_nobody() {
     assert_eq!(net.serving(), 3);
 }
 
-/// Server 3 has chosen epoch 1, and waits for server 2 to save its promise. Then server 1 comes, which can never follow that epoch.
+/// Server 3 has chosen epoch 1, and waits for server 2 to save its promise. Then server 1 comes,
+/// which can never follow that epoch.
 #[test]
 fn a_candidate_gives_up_its_epoch_at_once_if_a_voter_has_promised_a_later_one() {
     let mut net = Net::stopped(3, |_| Timing::default());
@@ -94,7 +97,8 @@ fn far_ahead(history_state: HistoryState) -> Recovered {
     }
 }
 
-/// Server 1 needs a few milliseconds longer to connect than the others. So each candidate has chosen its epoch by then.
+/// Server 1 needs a few milliseconds longer to connect than the others. So each candidate has
+/// chosen its epoch by then.
 #[test]
 fn a_voter_that_is_many_epochs_ahead_and_always_late_is_taken_in() {
     let mut net = Net::started(3);
@@ -121,7 +125,8 @@ fn a_voter_that_is_many_epochs_ahead_and_always_late_is_taken_in() {
     assert_eq!(net.serving(), 3);
 }
 
-/// A server with a damaged disk takes no part in elections, so it only ever calls a leader that has its epoch.
+/// A server with a damaged disk takes no part in elections, so it only ever calls a leader that has
+/// its epoch.
 #[test]
 fn a_damaged_voter_that_is_many_epochs_ahead_is_taken_in() {
     for voters in [3, 5] {
@@ -133,7 +138,8 @@ fn a_damaged_voter_that_is_many_epochs_ahead_is_taken_in() {
     }
 }
 
-/// Only server 1 remembers the proposal that gives it a vote. So it is bound by its promise, but no leader gives way to it.
+/// Only server 1 remembers the proposal that gives it a vote. So it is bound by its promise, but no
+/// leader gives way to it.
 #[test]
 fn a_server_that_refuses_the_epoch_of_a_leader_does_not_call_it_all_the_time() {
     let mut net = Net::reconfigurable(4, &[TWO, THREE, FOUR].map(voter).concat());

@@ -1,4 +1,5 @@
-//! Random networks in which one quorum is fully connected. Whatever the other servers do, a leader must be found.
+//! Random networks in which one quorum is fully connected. Whatever the other servers do, a leader
+//! must be found.
 
 use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Recovered, Timing};
@@ -38,8 +39,8 @@ fn shuffled(net: &mut Net) -> Vec<ServerId> {
     ids
 }
 
-/// Starts all servers, one after the other, in a random network. Some have proposals that others lack, so not every server can
-/// lead. Returns how long there is no leader after the last start.
+/// Starts all servers, one after the other, in a random network. Some have proposals that others
+/// lack, so not every server can lead. Returns how long there is no leader after the last start.
 fn time_without_leader(seed: u64) -> u64 {
     let mut net = Net::stopped([5, 7, 7, 9][seed as usize % 4], |_| Timing::default());
     net.seed(seed);
@@ -107,8 +108,8 @@ fn cut(
     within
 }
 
-/// Servers look for a leader for up to 90 s before a quorum is complete. Those outside it may hang, or have newer histories or
-/// lost disks. Returns how long there is no leader from then on.
+/// Servers look for a leader for up to 90 s before a quorum is complete. Those outside it may hang,
+/// or have newer histories or lost disks. Returns how long there is no leader from then on.
 fn time_after_long_search(seed: u64) -> u64 {
     let mut net = Net::stopped([5, 5, 7, 7, 6, 9][seed as usize % 6], |_| Timing::default());
     net.seed(seed);

@@ -1,4 +1,5 @@
-//! A server forgets a promise together with its disk. Nobody may rely on that promise any more when the server votes again.
+//! A server forgets a promise together with its disk. Nobody may rely on that promise any more when
+//! the server votes again.
 
 use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, Recovered, Timing};
@@ -69,8 +70,9 @@ pub(crate) fn acknowledges(net: &Net, id: ServerId) -> bool {
     learners.any(|learner| learner == (id, false))
 }
 
-/// A server loses its connection to the old leader, votes for the candidate, and finds the old leader again. The others are
-/// a quorum with the old leader meanwhile. The vote arrives late at `to`.
+/// A server loses its connection to the old leader, votes for the candidate, and finds the old
+/// leader again. The others are a quorum with the old leader meanwhile. The vote arrives late at
+/// `to`.
 pub(crate) fn votes_for_a_moment(net: &mut Net, id: ServerId, to: ServerId) {
     net.stall(LEADER, id, 230);
     net.reset(id, LEADER);
@@ -91,8 +93,8 @@ pub(crate) fn changes_sides(net: &mut Net, id: ServerId) {
     assert!(net.run_until(until, |net| follows(net, id, CANDIDATE)));
 }
 
-/// Returns true if a write that was acknowledged is there in the end. `None` means that the server which has lost its disk
-/// did not vote in time.
+/// Returns true if a write that was acknowledged is there in the end. `None` means that the server
+/// which has lost its disk did not vote in time.
 fn tell(before: Epoch, timing: impl Fn(ServerId) -> Timing) -> Option<bool> {
     let mut net = Net::stopped(5, timing);
     let old = || Recovered {
@@ -111,7 +113,8 @@ fn tell(before: Epoch, timing: impl Fn(ServerId) -> Timing) -> Option<bool> {
 
     net.block_both(CANDIDATE, LEADER);
     net.run_for(4_000);
-    // The candidate is elected. The first server that connects to it is cut off from it, and restarts.
+    // The candidate is elected. The first server that connects to it is cut off from it, and
+    // restarts.
     votes_for_a_moment(&mut net, LOSER, OTHER);
     changes_sides(&mut net, OTHER);
     net.run_for(3);
@@ -155,27 +158,30 @@ fn tell(before: Epoch, timing: impl Fn(ServerId) -> Timing) -> Option<bool> {
     Some(net.ids().iter().all(has))
 }
 
-/// The server votes again at once, because it believes that there are no promises from before the first epoch. But it has
-/// promised to follow the second one.
+/// The server votes again at once, because it believes that there are no promises from before the
+/// first epoch. But it has promised to follow the second one.
 #[test]
 fn a_promise_that_was_forgotten_in_the_first_epoch_costs_no_write() {
     let kept = tell(Epoch(0), |_| Timing::default());
     assert_ne!(kept, Some(false), "an acknowledged write is lost");
 }
 
-/// Later, the server waits for `initLimit` before it votes again, and the candidate no longer than that.
+/// Later, the server waits for `initLimit` before it votes again, and the candidate no longer than
+/// that.
 #[test]
 fn a_promise_that_was_forgotten_later_costs_no_write() {
     let kept = tell(Epoch(3), |_| Timing::default());
     assert_eq!(kept, None);
 }
 
-/// The same if that server's clock runs at 140 % of the speed of the others, so that its `initLimit` is shorter.
+/// The same if that server's clock runs at 140 % of the speed of the others, so that its
+/// `initLimit` is shorter.
 #[test]
 fn a_promise_that_was_forgotten_by_a_server_in_a_hurry_costs_no_write() {
     let kept = tell(Epoch(3), |id| Timing {
         tick_ms: if id == LOSER { 2_000 * 10 / 14 } else { 2_000 },
-        // After `syncLimit`, the candidate's own system gives up the connection to a server that does not answer.
+        // After `syncLimit`, the candidate's own system gives up the connection to a server that
+        // does not answer.
         sync_limit: 10,
         ..Timing::default()
     });
@@ -202,10 +208,11 @@ pub(crate) fn led_by_the_leader() -> Net {
     net
 }
 
-/// Nobody who relies on the promise leads any more. But an epoch has begun with it, and the candidate keeps that on its disk.
+/// Nobody who relies on the promise leads any more. But an epoch has begun with it, and the
+/// candidate keeps that on its disk.
 ///
-/// The old leader is cut off from three servers, and is patient with one of them. The three begin the next epoch. Then the
-/// candidate and server 1 crash, and the disk of server 1 is lost.
+/// The old leader is cut off from three servers, and is patient with one of them. The three begin
+/// the next epoch. Then the candidate and server 1 crash, and the disk of server 1 is lost.
 #[test]
 fn an_epoch_that_began_with_a_forgotten_promise_costs_no_write() {
     let mut net = led_by_the_leader();
@@ -220,7 +227,8 @@ fn an_epoch_that_began_with_a_forgotten_promise_costs_no_write() {
     assert!(net.run_until(net.now + 2_000, begins), "no new epoch");
     let kept = power_off(&mut net, CANDIDATE);
     net.kill(LOSER);
-    // The old leader can be reached again. Server 2 wants to follow it, but its first packets to the quorum port are lost.
+    // The old leader can be reached again. Server 2 wants to follow it, but its first packets to
+    // the quorum port are lost.
     net.heal(LOSER, LEADER);
     net.heal(OTHER, LEADER);
     assert!(net.run_until(net.now + 100, |net| follows(net, OTHER, LEADER)));
@@ -245,8 +253,8 @@ fn an_epoch_that_began_with_a_forgotten_promise_costs_no_write() {
     );
 }
 
-/// The candidate is elected. The first server that connects to it is cut off from it, and restarts. Then the second one
-/// connects, so the candidate chooses an epoch.
+/// The candidate is elected. The first server that connects to it is cut off from it, and restarts.
+/// Then the second one connects, so the candidate chooses an epoch.
 fn chooses_an_epoch(net: &mut Net, epoch: Epoch) {
     votes_for_a_moment(net, LOSER, OTHER);
     changes_sides(net, OTHER);
@@ -263,7 +271,8 @@ fn chooses_an_epoch(net: &mut Net, epoch: Epoch) {
     assert!(net.run_until(net.now + 50, chosen), "no quorum");
 }
 
-/// The same, but the servers that know of that epoch are down when server 1 gets its vote back. So nobody tells it.
+/// The same, but the servers that know of that epoch are down when server 1 gets its vote back. So
+/// nobody tells it.
 #[test]
 fn an_epoch_that_nobody_could_tell_of_costs_no_write() {
     let mut net = led_by_the_leader();
@@ -314,9 +323,10 @@ fn an_epoch_that_nobody_could_tell_of_costs_no_write() {
     assert_all_have(&net, written);
 }
 
-/// The old leader does not notice that others have begun a new epoch, and gives everything that it has to server 1, which
-/// was one of them and has lost its disk. But it lacks what server 1 had acknowledged there.
-/// Returns the last zxid that the old leader has on disk, and that of the write that it lacks.
+/// The old leader does not notice that others have begun a new epoch, and gives everything that it
+/// has to server 1, which was one of them and has lost its disk. But it lacks what server 1 had
+/// acknowledged there. Returns the last zxid that the old leader has on disk, and that of the write
+/// that it lacks.
 fn is_served_by_a_replaced_leader() -> (Net, Zxid, Zxid) {
     is_served_by(led_by_the_leader())
 }
@@ -328,7 +338,8 @@ pub(crate) fn is_served_by(mut net: Net) -> (Net, Zxid, Zxid) {
     net.stop_for(OTHER, 1_000);
     net.stall(LEADER, LOYAL, 1_000);
     net.run_for(1_200);
-    // Only the candidate gets a write, and the leader's own disk is slow. Then the leader is cut off from three servers.
+    // Only the candidate gets a write, and the leader's own disk is slow. Then the leader is cut
+    // off from three servers.
     net.block_disk(LEADER, 3_000);
     net.stall(LEADER, LOYAL, 2_500);
     net.stall(LEADER, LOSER, 4);
@@ -361,8 +372,8 @@ pub(crate) fn is_served_by(mut net: Net) -> (Net, Zxid, Zxid) {
     (net, last, written)
 }
 
-/// The old leader loses power, and server 2 finds the candidate again. Both have the write then. Returns what the old leader
-/// finds on its disk.
+/// The old leader loses power, and server 2 finds the candidate again. Both have the write then.
+/// Returns what the old leader finds on its disk.
 fn is_committed_by_the_candidate(net: &mut Net, last: Zxid, written: Zxid) -> Recovered {
     let mut old = power_off(net, LEADER);
     old.last_zxid = last;
@@ -408,7 +419,8 @@ fn what_a_replaced_leader_gives_is_not_everything() {
     are_down_meanwhile(net, old, written, 60_000);
 }
 
-/// The same, but server 1 is suspended meanwhile. When it wakes, a ping of the old leader still waits for it.
+/// The same, but server 1 is suspended meanwhile. When it wakes, a ping of the old leader still
+/// waits for it.
 #[test]
 fn a_leader_does_not_serve_a_server_that_is_suspended() {
     let (mut net, last, written) = is_served_by_a_replaced_leader();
@@ -418,7 +430,8 @@ fn a_leader_does_not_serve_a_server_that_is_suspended() {
     are_down_meanwhile(net, old, written, 90_000);
 }
 
-/// The same, but the candidate loses its disk as well. Of five disks, three are intact, and one of them has the write.
+/// The same, but the candidate loses its disk as well. Of five disks, three are intact, and one of
+/// them has the write.
 #[test]
 fn a_server_without_its_disk_does_not_know_of_later_epochs() {
     let (mut net, last, written) = is_served_by_a_replaced_leader();
@@ -437,8 +450,9 @@ fn a_server_without_its_disk_does_not_know_of_later_epochs() {
     assert_all_have(&net, written);
 }
 
-/// The candidate begins an epoch, and only server 1 hears of that. Then the candidate loses its disk. Server 1 still waits for
-/// it, and says that it follows a leader of the epoch before. If its disk is slow, it begins the epoch only after that.
+/// The candidate begins an epoch, and only server 1 hears of that. Then the candidate loses its
+/// disk. Server 1 still waits for it, and says that it follows a leader of the epoch before. If its
+/// disk is slow, it begins the epoch only after that.
 fn waits_for_a_server_that_has_lost_its_disk(is_slow: bool) {
     let mut net = led_by_the_leader();
     let begun = peer(&net, LEADER).current_epoch().next();
@@ -461,7 +475,8 @@ fn waits_for_a_server_that_has_lost_its_disk(is_slow: bool) {
     assert_eq!(peer(&net, LOSER).current_epoch() == begun, !is_slow);
     net.block_both(CANDIDATE, LOSER);
     net.kill(CANDIDATE);
-    // The old leader can be reached again. Server 2 wants to follow it, but its first packets to the quorum port are lost.
+    // The old leader can be reached again. Server 2 wants to follow it, but its first packets to
+    // the quorum port are lost.
     net.heal(CANDIDATE, LOSER);
     net.heal(CANDIDATE, LEADER);
     net.heal(OTHER, LEADER);
@@ -498,8 +513,8 @@ fn a_server_that_waits_for_its_leader_will_begin_a_later_epoch() {
     waits_for_a_server_that_has_lost_its_disk(true);
 }
 
-/// The old leader is suspended soon after it has given everything to server 1. But its last pings arrive over more than a
-/// minute, because the network is very slow.
+/// The old leader is suspended soon after it has given everything to server 1. But its last pings
+/// arrive over more than a minute, because the network is very slow.
 #[test]
 fn old_pings_do_not_prove_that_a_leader_has_a_quorum() {
     let (mut net, last, written) = is_served_by_a_replaced_leader();
@@ -516,7 +531,8 @@ fn old_pings_do_not_prove_that_a_leader_has_a_quorum() {
     net.stop(LEADER);
     net.block_both(LOYAL, LEADER);
     [OTHER, LOYAL].iter().for_each(|id| net.reset(*id, LEADER));
-    // The candidate and server 2 commit the write. Both are down when server 1 may get its vote back.
+    // The candidate and server 2 commit the write. Both are down when server 1 may get its vote
+    // back.
     net.resume(CANDIDATE);
     net.refused.insert((LOYAL, CANDIDATE));
     net.run_for(200);
@@ -532,8 +548,9 @@ fn old_pings_do_not_prove_that_a_leader_has_a_quorum() {
     come_back(net, old, down, written, 10_000);
 }
 
-/// The candidate has one promise too few when it is suspended. Server 1, which has given one, loses its disk and gets its vote
-/// back. Then the candidate wakes for short moments, and reads of another promise before it looks at its clock.
+/// The candidate has one promise too few when it is suspended. Server 1, which has given one, loses
+/// its disk and gets its vote back. Then the candidate wakes for short moments, and reads of
+/// another promise before it looks at its clock.
 #[test]
 fn a_candidate_that_was_suspended_gets_no_promise_too_late() {
     let mut net = led_by_the_leader();

@@ -1,5 +1,5 @@
-//! Tests with two configurations at a time. What the new one has committed stays, and what was never committed never
-//! counts.
+//! Tests with two configurations at a time. What the new one has committed stays, and what was
+//! never committed never counts.
 
 use bytes::Bytes;
 use node_core::peer::Recovered;
@@ -64,8 +64,8 @@ fn has_applied(net: &Net, id: ServerId, zxid: Zxid) -> bool {
     net.servers[&id].applied.contains(&zxid)
 }
 
-/// An epoch needs a quorum of each configuration. Otherwise the old one could drop what only the new one knows to be
-/// committed.
+/// An epoch needs a quorum of each configuration. Otherwise the old one could drop what only the
+/// new one knows to be committed.
 #[test]
 fn what_the_new_configuration_has_committed_stays() {
     let mut net = Net::reconfigurable(4, &[A, B, C].map(voter).concat());
@@ -112,8 +112,8 @@ fn what_the_new_configuration_has_committed_stays() {
     }
 }
 
-/// A leader saves a new configuration and dies before it is in its log. After its restart, that configuration must not
-/// count.
+/// A leader saves a new configuration and dies before it is in its log. After its restart, that
+/// configuration must not count.
 #[test]
 fn what_was_proposed_to_nobody_never_happens() {
     let all = [A, B, C].map(voter).concat() + "version=100000000";
@@ -182,7 +182,8 @@ fn a_server_that_changes_its_role_does_not_judge_its_leader() {
     assert_eq!(net.servers[&C].lost, []);
 }
 
-/// A server without a vote has promised a later epoch than its leader's, from when it still had a vote.
+/// A server without a vote has promised a later epoch than its leader's, from when it still had a
+/// vote.
 #[test]
 fn who_can_not_follow_does_not_call_all_the_time() {
     let mut net = Net::reconfigurable(3, &[A, C].map(voter).concat());
@@ -199,8 +200,9 @@ fn who_can_not_follow_does_not_call_all_the_time() {
     assert!(calls < 100, "{calls} elections in ten seconds");
 }
 
-/// An Apache leader proposes a configuration of servers 1, 2 and 5. Before it is committed, server 1 connects again, and
-/// gets that configuration with NEWLEADER. The leader loses power, and the proposal with it. Then the network splits.
+/// An Apache leader proposes a configuration of servers 1, 2 and 5. Before it is committed, server
+/// 1 connects again, and gets that configuration with NEWLEADER. The leader loses power, and the
+/// proposal with it. Then the network splits.
 #[test]
 fn a_configuration_that_apaches_leader_has_only_proposed_does_not_count() {
     let ids = [1, 2, 3, 4, 5].map(ServerId);
@@ -249,9 +251,9 @@ fn a_configuration_that_apaches_leader_has_only_proposed_does_not_count() {
     assert_eq!(net.serving(), 5);
 }
 
-/// Servers 1 to 3 and 5 vote, and servers 2 to 4 shall. The leader, server 3, fails for good before that is committed. The
-/// others are a quorum of both configurations. Two of them do not reach each other for a few seconds, and then everything
-/// works.
+/// Servers 1 to 3 and 5 vote, and servers 2 to 4 shall. The leader, server 3, fails for good before
+/// that is committed. The others are a quorum of both configurations. Two of them do not reach each
+/// other for a few seconds, and then everything works.
 #[test]
 fn whoever_is_needed_by_two_configurations_agrees_on_a_leader() {
     let [one, two, three, four, five] = [1, 2, 3, 4, 5].map(ServerId);
@@ -299,8 +301,8 @@ fn whoever_is_needed_by_two_configurations_agrees_on_a_leader() {
     assert_eq!(late, [0_u64; 0], "no leader in ten minutes");
 }
 
-/// Three of seven voters are gone. Of the others, one has a transaction more, and all four are needed. Two of them do not
-/// reach each other for a few seconds, and then everything works.
+/// Three of seven voters are gone. Of the others, one has a transaction more, and all four are
+/// needed. Two of them do not reach each other for a few seconds, and then everything works.
 #[test]
 fn four_of_seven_that_reach_each_other_again_find_a_leader() {
     let ids = [1, 2, 3, 4].map(ServerId);
@@ -332,7 +334,8 @@ fn four_of_seven_that_reach_each_other_again_find_a_leader() {
     assert_eq!(late, [0_u64; 0], "no leader in ten minutes");
 }
 
-/// Repairs the connection between two servers. Returns true if there is a leader within ten minutes.
+/// Repairs the connection between two servers. Returns true if there is a leader within ten
+/// minutes.
 fn is_led_soon(net: &mut Net, (a, b): (ServerId, ServerId)) -> bool {
     net.heal(a, b);
     // Until then, they may notice faults that are over.

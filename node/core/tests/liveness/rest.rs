@@ -33,7 +33,8 @@ fn an_empty_server_that_reaches_only_the_leader_has_no_busy_timer() {
     assert!(due.0 >= net.now, "due at {due:?}, but it is {}", net.now);
 }
 
-/// Servers 8 and 9 of nine reach no quorum. Server 1 votes for 9, server 2 for 8, and both die. A message takes 10 ms.
+/// Servers 8 and 9 of nine reach no quorum. Server 1 votes for 9, server 2 for 8, and both die. A
+/// message takes 10 ms.
 #[test]
 fn two_servers_without_a_quorum_come_to_rest() {
     let text: String = (1..=9)

@@ -9,8 +9,8 @@ use crate::liveness::promises::{heal, peer, start_without_disk};
 use crate::liveness::reconfig::{observer, reconfigure, voter, write};
 use crate::liveness::{FIVE, FOUR, ONE, THREE, TWO};
 
-/// Server 4 shall replace server 2. All have logged that when they lose the leader, server 3, which does not notice yet.
-/// Server 4 begins the next epoch, and is cut off before it has told anybody.
+/// Server 4 shall replace server 2. All have logged that when they lose the leader, server 3, which
+/// does not notice yet. Server 4 begins the next epoch, and is cut off before it has told anybody.
 fn a_joining_server_begins_an_epoch() -> Net {
     let voters = [ONE, TWO, THREE];
     let mut net = Net::reconfigurable(4, &voters.map(voter).concat());
@@ -39,7 +39,8 @@ fn a_joining_server_begins_an_epoch() -> Net {
 #[test]
 fn a_forgotten_promise_to_a_joining_server_costs_no_write() {
     let mut net = a_joining_server_begins_an_epoch();
-    // Server 1 loses its disk. Server 2 wants to follow the old leader again, but does not reach its quorum port.
+    // Server 1 loses its disk. Server 2 wants to follow the old leader again, but does not reach
+    // its quorum port.
     net.kill(ONE);
     net.refused.insert((TWO, THREE));
     net.heal(ONE, THREE);
@@ -55,7 +56,8 @@ fn a_forgotten_promise_to_a_joining_server_costs_no_write() {
     net.run_for(20);
     let written = net.committed();
 
-    // Later, server 1 reaches server 4 instead of server 3. Each repair is repeated: servers may notice faults that are over.
+    // Later, server 1 reaches server 4 instead of server 3. Each repair is repeated: servers may
+    // notice faults that are over.
     net.run_for(30_000);
     net.block_both(ONE, THREE);
     for _ in 0..2 {
@@ -76,8 +78,9 @@ fn a_forgotten_promise_to_a_joining_server_costs_no_write() {
     assert_eq!(peer(&net, ONE).history_state(), HistoryState::Whole);
 }
 
-/// Servers 4 and 5 shall lose their votes. All have logged that when they lose the leader, server 3, which does not notice yet
-/// and waits only for its own disk. Server 5 begins the next epoch, and only server 4 hears of that.
+/// Servers 4 and 5 shall lose their votes. All have logged that when they lose the leader, server
+/// 3, which does not notice yet and waits only for its own disk. Server 5 begins the next epoch,
+/// and only server 4 hears of that.
 fn a_leaving_server_begins_an_epoch() -> Net {
     let (stay, leave) = ([ONE, TWO, THREE], [FOUR, FIVE]);
     let voters = stay.map(voter).concat();
@@ -110,7 +113,8 @@ fn a_leaving_server_begins_an_epoch() -> Net {
 fn a_forgotten_promise_to_a_leaving_server_costs_no_write() {
     let mut net = a_leaving_server_begins_an_epoch();
     let begun = peer(&net, FIVE).current_epoch();
-    // Server 1 loses its disk. Server 2 wants to follow the old leader again, but does not reach its quorum port.
+    // Server 1 loses its disk. Server 2 wants to follow the old leader again, but does not reach
+    // its quorum port.
     net.kill(ONE);
     net.refused.insert((TWO, THREE));
     net.heal(ONE, THREE);
@@ -137,7 +141,8 @@ fn a_forgotten_promise_to_a_leaving_server_costs_no_write() {
     let begins = |net: &Net| peer(net, TWO).current_epoch() == begun;
     assert!(net.run_until(net.now + 1_000, begins), "not taken over");
 
-    // Later, server 1 reaches server 2 instead of server 3. Each repair is repeated: servers may notice faults that are over.
+    // Later, server 1 reaches server 2 instead of server 3. Each repair is repeated: servers may
+    // notice faults that are over.
     net.block_both(ONE, THREE);
     for _ in 0..2 {
         net.run_for(5_000);
@@ -176,7 +181,8 @@ fn a_server_is_repaired_if_a_proposed_configuration_needs_its_vote() {
     assert!(net.run_until(net.now + 120_000, commits), "no recovery");
 }
 
-/// Server 2 knows of the commit. But it never tells the leader of its promise, and server 5 gets its vote.
+/// Server 2 knows of the commit. But it never tells the leader of its promise, and server 5 gets
+/// its vote.
 #[test]
 fn a_forgotten_promise_to_a_server_that_leaves_and_returns_costs_no_write() {
     let mut net = a_leaving_server_begins_an_epoch();

@@ -1,4 +1,5 @@
-//! The promises of a restore to the clients that go on: numbers only rise, and ephemeral nodes and all outside the scope stay.
+//! The promises of a restore to the clients that go on: numbers only rise, and ephemeral nodes and
+//! all outside the scope stay.
 
 use node_core::replica::path::ancestors;
 use node_core::replica::tree::{Floors, Scope};

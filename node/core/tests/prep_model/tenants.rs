@@ -1,4 +1,5 @@
-//! Quotas, grants and ClickHouse's writes, on the two leaders: proposals that are not yet applied count as well.
+//! Quotas, grants and ClickHouse's writes, on the two leaders: proposals that are not yet applied
+//! count as well.
 
 use node_core::proto::data::Stat;
 use node_core::replica::confinement::Confinement;

@@ -146,7 +146,8 @@ impl Clients for Client {
     fn serve(&mut self) {}
 }
 
-/// Each read that begins with a path, as a frame and decoded. So operations that are added later are tested, too.
+/// Each read that begins with a path, as a frame and decoded. So operations that are added later
+/// are tested, too.
 fn reads(path: &str) -> Vec<(BytesMut, Request)> {
     let ops = (0..10_000)
         .filter_map(OpCode::from_number)

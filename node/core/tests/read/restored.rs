@@ -1,4 +1,5 @@
-//! Watches that a client restores before it logs in: a stranger learns nothing, and the owner misses nothing.
+//! Watches that a client restores before it logs in: a stranger learns nothing, and the owner
+//! misses nothing.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -189,8 +190,9 @@ fn long_acls_are_checked_in_several_steps_and_no_event_is_lost() {
     assert_eq!(scene.watches.bytes(CONNECTION), 0);
 }
 
-/// Bob watches all that he can, and is away for some changes. He restores his watches, and logs in after some more.
-/// He must hear of the same watches as if he had logged in first, and until then of none on a node of his.
+/// Bob watches all that he can, and is away for some changes. He restores his watches, and logs in
+/// after some more. He must hear of the same watches as if he had logged in first, and until then
+/// of none on a node of his.
 #[test]
 fn a_late_login_hears_what_an_early_one_does() {
     const PATHS: [&str; 5] = ["/p", "/p/x", "/p/y", "/q", "/q/z"];
@@ -199,7 +201,8 @@ fn a_late_login_hears_what_an_early_one_does() {
         let hasher = BuildHasherDefault::<DefaultHasher>::new();
         let mut numbers = (0..).map(|step| hasher.hash_one((seed, step)) as usize);
         let mut scenes = [(); 2].map(|()| Scene::new(replica()));
-        // A node that comes and goes before the login has no ACL left to check, and stays unseen, as in every reconnect. So none does.
+        // A node that comes and goes before the login has no ACL left to check, and stays unseen,
+        // as in every reconnect. So none does.
         let mut change = |scenes: &mut [Scene; 2], kept: &mut BTreeSet<&str>| {
             let random = numbers.next().unwrap();
             let (path, tree) = (PATHS[random % 5], scenes[0].replica.tree());

@@ -1,5 +1,5 @@
-//! One voter is down for good. Writes must continue after every reconfiguration that is accepted then. One that would
-//! need the missing voter must be refused.
+//! One voter is down for good. Writes must continue after every reconfiguration that is accepted
+//! then. One that would need the missing voter must be refused.
 
 use node_core::quorum::configs::is_quorum;
 use node_core::zxid::ServerId;
@@ -7,11 +7,12 @@ use node_core::zxid::ServerId;
 use crate::client::Mood;
 use crate::world::World;
 
-/// The limit promised in the fault table. Nothing here depends on the silence limits, which are shorter than in a real
-/// server.
+/// The limit promised in the fault table. Nothing here depends on the silence limits, which are
+/// shorter than in a real server.
 const WRITES_WITHIN_MS: u64 = 2_000;
 
-/// Kills a voter of a healthy ensemble, if the others can spare it, and then reconfigures the ensemble a few times.
+/// Kills a voter of a healthy ensemble, if the others can spare it, and then reconfigures the
+/// ensemble a few times.
 pub(crate) fn changes_without_a_voter(world: &mut World, changes: u64) {
     world.mood = Mood::Quiet;
     let Some(down) = some_spare_voter(world) else {

@@ -1,4 +1,5 @@
-//! Links that carry only so many bytes, and what the reader of a connection reports while those arrive.
+//! Links that carry only so many bytes, and what the reader of a connection reports while those
+//! arrive.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,8 @@ use crate::world::{End, World};
 /// As `limits::ALIVE_EVERY`, for the simulator's shorter timeouts.
 pub(crate) const ALIVE_EVERY_MS: u64 = 125;
 
-/// A proposal of this size takes the link for as long as [`HUGE_WEIGHT`] of them. That spares the simulator its megabytes.
+/// A proposal of this size takes the link for as long as [`HUGE_WEIGHT`] of them. That spares the
+/// simulator its megabytes.
 pub(crate) const HUGE_BYTES: usize = 3000;
 pub(crate) const HUGE_WEIGHT: u64 = 2000;
 

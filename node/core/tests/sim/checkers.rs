@@ -60,7 +60,8 @@ pub(crate) struct Checkers {
     promised: BTreeSet<(ServerId, Epoch)>,
     /// The epochs that each server has agreed to, with a vote or without.
     agreed: BTreeSet<(ServerId, Epoch)>,
-    /// Proposals to end sessions whose clients were still being answered. None of them may be committed.
+    /// Proposals to end sessions whose clients were still being answered. None of them may be
+    /// committed.
     pub(crate) unfair: BTreeSet<Zxid>,
     /// The servers whose trees were damaged on purpose.
     pub(crate) rotten: BTreeSet<ServerId>,
@@ -195,8 +196,9 @@ impl Checkers {
         paths.any(|path| damage::is_wrong(replica, path))
     }
 
-    /// Leadership: an epoch has one established leader. Completeness: that leader has everything committed in earlier
-    /// epochs. (A slow one may be established after the leader of a later epoch. It cannot commit anything.)
+    /// Leadership: an epoch has one established leader. Completeness: that leader has everything
+    /// committed in earlier epochs. (A slow one may be established after the leader of a later
+    /// epoch. It cannot commit anything.)
     pub(crate) fn leader_established(&mut self, id: ServerId, epoch: Epoch, history: &[Zxid]) {
         let leader = *self.leaders.entry(epoch).or_insert(id);
         assert_eq!(leader, id, "two leaders of epoch {epoch}");
@@ -226,7 +228,8 @@ impl Checkers {
         }
     }
 
-    /// Checks that a server's history is a prefix of what was committed, and that its tree is the result of it.
+    /// Checks that a server's history is a prefix of what was committed, and that its tree is the
+    /// result of it.
     pub(crate) fn serves(&self, id: ServerId, tree: &Tree) {
         self.prefix(id, &tree.history);
         assert!(
@@ -279,7 +282,8 @@ impl Checkers {
         *lost = had.max(*lost);
     }
 
-    /// Records that a leader has accepted a server. Its earlier acks count for nothing that is committed from now on.
+    /// Records that a leader has accepted a server. Its earlier acks count for nothing that is
+    /// committed from now on.
     pub(crate) fn is_taken_in(&mut self, id: ServerId) {
         if let Some(had) = self.lost.get_mut(&id) {
             let committed = self.zxids.partition_point(|zxid| *zxid <= *had);
@@ -287,8 +291,8 @@ impl Checkers {
         }
     }
 
-    /// Records that a configuration is committed. A quorum without the servers that do not vote in it has everything up to
-    /// there. So it does not matter any more what those have lost.
+    /// Records that a configuration is committed. A quorum without the servers that do not vote in
+    /// it has everything up to there. So it does not matter any more what those have lost.
     pub(crate) fn is_configured(&mut self, config: &QuorumConfig) {
         if config.version > self.configured {
             self.configured = config.version;
@@ -296,7 +300,8 @@ impl Checkers {
         }
     }
 
-    /// Checks that a server that votes again has everything committed that it had ever acknowledged.
+    /// Checks that a server that votes again has everything committed that it had ever
+    /// acknowledged.
     pub(crate) fn counts_again(&mut self, id: ServerId) {
         let had = self.lost.remove(&id).unwrap_or_default();
         let has = self.durable.get(&id).copied().unwrap_or_default();
@@ -321,8 +326,8 @@ impl Checkers {
         self.agreed.insert((id, epoch));
     }
 
-    /// Checks that a quorum of each configuration has agreed to an epoch before a leader starts it. So no other can
-    /// lead an older one.
+    /// Checks that a quorum of each configuration has agreed to an epoch before a leader starts it.
+    /// So no other can lead an older one.
     pub(crate) fn opens_epoch(&self, id: ServerId, configs: [&QuorumConfig; 2], epoch: Epoch) {
         let agreed = |other| other == id || self.agreed.contains(&(other, epoch));
         assert!(
@@ -347,8 +352,8 @@ impl Checkers {
         is_quorum([config], |id| exempt.contains(&id) || durable(&id))
     }
 
-    /// Checks that a leader commits only in its own epoch, and only what is on the disks of a quorum. `exempt` are
-    /// servers that have lost their disks or follow a later leader.
+    /// Checks that a leader commits only in its own epoch, and only what is on the disks of a
+    /// quorum. `exempt` are servers that have lost their disks or follow a later leader.
     pub(crate) fn leader_commits(&mut self, id: ServerId, zxid: Zxid, exempt: &BTreeSet<ServerId>) {
         if self.zxids.last().is_some_and(|last| *last >= zxid) {
             return;
@@ -391,7 +396,8 @@ impl Checkers {
         }
     }
 
-    /// Checks that a server never leaves its role because of an impossible message. All servers here are ours.
+    /// Checks that a server never leaves its role because of an impossible message. All servers
+    /// here are ours.
     pub(crate) fn role_changed(&self, id: ServerId, role: &RoleInfo) {
         let impossible = [
             " sent ",
@@ -458,7 +464,8 @@ impl Checkers {
         let request = self.request_of(&entry);
         let answer = self.expected(&entry, request.as_ref());
         let applied = self.replica.apply(&entry.header, &entry.txn);
-        // ClickHouse's single writes are logged as multis, and steps of a restore as anything. Their clients check the answers.
+        // ClickHouse's single writes are logged as multis, and steps of a restore as anything.
+        // Their clients check the answers.
         let op = request.as_ref().map(Request::op);
         let is_wrapped = op.is_some_and(|op| op.is_extension() || op == OpCode::Restore);
         if let Some(answer) = answer.as_ref().filter(|_| !is_wrapped) {
@@ -482,7 +489,8 @@ impl Checkers {
         });
     }
 
-    /// The answer that the client must get; `None` if there is no client or the request is not modelled.
+    /// The answer that the client must get; `None` if there is no client or the request is not
+    /// modelled.
     fn expected(&mut self, entry: &TxnEntry, request: Option<&Request>) -> Option<Answer> {
         let TxnHeader {
             session, cxid, op, ..
@@ -545,8 +553,8 @@ impl Checkers {
         }
     }
 
-    /// The request behind a transaction. A client that reuses request numbers may have sent several with the same
-    /// number. Those that succeed differ in what they write.
+    /// The request behind a transaction. A client that reuses request numbers may have sent several
+    /// with the same number. Those that succeed differ in what they write.
     fn request_of(&self, entry: &TxnEntry) -> Option<Request> {
         let TxnHeader { session, cxid, .. } = entry.header;
         if cxid == 0 {

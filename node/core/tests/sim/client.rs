@@ -1,5 +1,5 @@
-//! Simulated clients. Their sessions move, expire and end; they write, read and watch. Each checks what it was
-//! promised.
+//! Simulated clients. Their sessions move, expire and end; they write, read and watch. Each checks
+//! what it was promised.
 
 mod read_only;
 pub(crate) mod requests;
@@ -55,7 +55,8 @@ pub(crate) struct Client {
     pub(crate) accepts_read_only: bool,
     /// True while it is connected to a read-only server.
     is_read_only: bool,
-    /// True if its session was local when it last connected. Another server then says that it has expired, even during its upgrade.
+    /// True if its session was local when it last connected. Another server then says that it has
+    /// expired, even during its upgrade.
     was_local: bool,
     since: u64,
     in_flight: VecDeque<Sent>,
@@ -145,8 +146,8 @@ impl Client {
     }
 }
 
-/// How long a client waits for an answer. Like real clients, it keeps a third of the timeout for finding another
-/// server.
+/// How long a client waits for an answer. Like real clients, it keeps a third of the timeout for
+/// finding another server.
 fn max_wait_ms(timeout_ms: i32) -> u64 {
     timeout_ms as u64 * 2 / 3
 }
@@ -356,8 +357,8 @@ impl World {
         self.schedule(at, Event::ToServer { id, message });
     }
 
-    /// A leader proposes to end a session because its client is silent. If the client was not silent, the proposal must
-    /// not be committed.
+    /// A leader proposes to end a session because its client is silent. If the client was not
+    /// silent, the proposal must not be committed.
     pub(crate) fn ends_session(&mut self, proposal: &Proposal) {
         let entry = TxnEntry::decode(proposal.data.clone()).expect("a transaction");
         let TxnHeader {

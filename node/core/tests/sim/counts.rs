@@ -44,7 +44,8 @@ pub(crate) struct Counts {
     pub(crate) reconfigs: u64,
     /// The longest recovery after the end of all faults, in ms, and its seed.
     pub(crate) recovery: (u64, u64),
-    /// The longest time without a write after a reconfiguration with one voter down, in ms, and its seed.
+    /// The longest time without a write after a reconfiguration with one voter down, in ms, and its
+    /// seed.
     pub(crate) unwritten: (u64, u64),
     /// Runs that ended with too few intact disks for a quorum.
     pub(crate) lost_quorums: u64,

@@ -1,7 +1,8 @@
-//! Damage that passes all checksums: a transaction changes on the wire or on its way to the disk, or a tree changes in memory.
+//! Damage that passes all checksums: a transaction changes on the wire or on its way to the disk,
+//! or a tree changes in memory.
 //!
-//! It hits only nodes that were planted for it, so the clients' checks stay exact. Each node is hit once. So two trees with the
-//! same wrong node have a common source.
+//! It hits only nodes that were planted for it, so the clients' checks stay exact. Each node is hit
+//! once. So two trees with the same wrong node have a common source.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +29,8 @@ pub(crate) struct Damage {
     pub(crate) on_disk: BTreeSet<ServerId>,
     /// True once a leader has asked for digests.
     pub(crate) was_asked: bool,
-    /// The last transaction for which each server has told its digest while nobody had told it to stop.
+    /// The last transaction for which each server has told its digest while nobody had told it to
+    /// stop.
     pub(crate) vouched: BTreeMap<ServerId, Zxid>,
 }
 
@@ -90,7 +92,8 @@ impl World {
         }
     }
 
-    /// A leader is spared. The repair assumes that it sends its own transactions the same each time.
+    /// A leader is spared. The repair assumes that it sends its own transactions the same each
+    /// time.
     pub(crate) fn damage_record(&mut self, id: ServerId, proposal: &mut Proposal) {
         if self.damage.on_disk.contains(&id)
             && !self.nodes[&id].leads
@@ -150,7 +153,8 @@ impl World {
         }
     }
 
-    /// Checks a verdict: a quorum without the odd server has answered, and none of it was about to stop.
+    /// Checks a verdict: a quorum without the odd server has answered, and none of it was about to
+    /// stop.
     fn leaves_a_quorum(&self, leader: ServerId, odd: ServerId, zxid: Zxid) {
         let stays = |id: ServerId| match id == leader {
             true => !self.nodes[&id].is_stopping,
@@ -162,7 +166,8 @@ impl World {
         );
     }
 
-    /// Checks that a server which starts over has a wrong tree, and not the last right copy of anything up to `zxid`.
+    /// Checks that a server which starts over has a wrong tree, and not the last right copy of
+    /// anything up to `zxid`.
     fn loses_nothing(&self, odd: ServerId, zxid: Zxid) {
         let replica = |id: &ServerId| &self.nodes[id].tree.replica;
         // A client may have deleted the wrong node since the comparison.

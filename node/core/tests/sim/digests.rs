@@ -1,4 +1,5 @@
-//! A tree changes behind its server's back. In all other runs, any difference between digests, and any repair, is a failure.
+//! A tree changes behind its server's back. In all other runs, any difference between digests, and
+//! any repair, is a failure.
 
 use std::collections::BTreeSet;
 

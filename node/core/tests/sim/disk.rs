@@ -1,5 +1,6 @@
-//! A server's disk: the server's real storage code over a disk in memory. The disk tears unflushed data when the power
-//! fails, fills up, refuses to flush, rots and is lost. Every start reads it as the server does.
+//! A server's disk: the server's real storage code over a disk in memory. The disk tears unflushed
+//! data when the power fails, fills up, refuses to flush, rots and is lost. Every start reads it as
+//! the server does.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -124,7 +125,8 @@ pub(crate) struct Disk {
     pub(crate) is_spoilt: bool,
     /// True if a file was ever corrupted.
     pub(crate) has_rotted: bool,
-    /// The end of the history read at the last start. A snapshot can be ahead of a log that has lost its end.
+    /// The end of the history read at the last start. A snapshot can be ahead of a log that has
+    /// lost its end.
     read: Zxid,
     /// The last snapshot that replaced the whole history.
     base: Zxid,
@@ -175,9 +177,9 @@ impl Disk {
         Committed::open(dirs.snap_dir(), dirs.log_dir(), newest).unwrap()
     }
 
-    /// Opens the disk like a starting server. Returns the tree and the input for the peer, with the last `recent`
-    /// transactions. `trusts` is true if an unused disk needs no proof that it is new, `others` if there are other
-    /// voters.
+    /// Opens the disk like a starting server. Returns the tree and the input for the peer, with the
+    /// last `recent` transactions. `trusts` is true if an unused disk needs no proof that it is
+    /// new, `others` if there are other voters.
     pub(crate) fn start(
         &mut self,
         recent: usize,
@@ -238,7 +240,8 @@ impl Disk {
         (Tree::new(), Recovered::default())
     }
 
-    /// The zxids behind a tree that ends at `last`: those of a snapshot and those replayed after it.
+    /// The zxids behind a tree that ends at `last`: those of a snapshot and those replayed after
+    /// it.
     fn history(
         &self,
         dirs: &DataDirs,
@@ -363,7 +366,8 @@ impl Disk {
         self.waiting.len()
     }
 
-    /// Performs the first `count` queued commands and returns the log writer's reports. Stops at the first failure.
+    /// Performs the first `count` queued commands and returns the log writer's reports. Stops at
+    /// the first failure.
     pub(crate) fn flush(&mut self, count: usize) -> Result<Vec<DiskReport>, StorageError> {
         let result = self.write_some(count);
         if result.is_err() {
@@ -386,7 +390,8 @@ impl Disk {
             let (read, base) = (self.read, self.base);
             let (zxid, log) = (proposal.zxid, &mut self.open().log);
             let last = log.last().max(read);
-            // A snapshot that had to wait for another one may already contain some of the transactions that follow.
+            // A snapshot that had to wait for another one may already contain some of the
+            // transactions that follow.
             assert!(
                 zxid.follows(last) || last == Zxid::ZERO || zxid <= base,
                 "the log gets {zxid} after {last}"

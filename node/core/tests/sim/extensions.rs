@@ -1,4 +1,5 @@
-//! Features under the usual faults: quotas and ClickHouse's writes, grants, restores in place, standbys and sites.
+//! Features under the usual faults: quotas and ClickHouse's writes, grants, restores in place,
+//! standbys and sites.
 
 use node_core::peer::effect::Input;
 use node_core::proto::client::Request;

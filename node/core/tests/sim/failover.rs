@@ -305,9 +305,9 @@ fn a_handshake_waits_for_the_next_leader() {
     assert_eq!(places(&world), held, "a handshake was turned away");
 }
 
-/// A leader that is cut off and does not know it while another one serves. It gives a follower extra time that has kept
-/// it waiting before. Clients 0 and 1 are connected to the old leader and to the second server, which has done a write
-/// since.
+/// A leader that is cut off and does not know it while another one serves. It gives a follower
+/// extra time that has kept it waiting before. Clients 0 and 1 are connected to the old leader and
+/// to the second server, which has done a write since.
 fn deposed() -> Story {
     let mut world = story(&[LEADER, TWO]);
     world.pause(ONE, 300);
@@ -354,8 +354,8 @@ fn a_leader_that_was_left_does_not_say_that_a_later_session_has_ended() {
     assert_eq!(world.clients[1].session, session);
 }
 
-/// A client moves from the first server to the second, but its old connection stays open. Then the leader crashes, and
-/// a request arrives that the client had sent before it moved.
+/// A client moves from the first server to the second, but its old connection stays open. Then the
+/// leader crashes, and a request arrives that the client had sent before it moved.
 fn late_request_of_a_client_that_moved(world: &mut World) {
     let old = world.clients[0].connection().unwrap();
     let session = world.clients[0].session.unwrap();
@@ -396,8 +396,9 @@ fn what_a_client_sent_before_it_moved_is_not_done_after_it() {
     assert_eq!(done(&world, 0).len(), 2);
 }
 
-/// A client connects to a server that is cut off, gives up, and continues at another one. Then the first server finds
-/// the leader again, while the handshake and the requests after it are still waiting there.
+/// A client connects to a server that is cut off, gives up, and continues at another one. Then the
+/// first server finds the leader again, while the handshake and the requests after it are still
+/// waiting there.
 fn given_up_handshake(home: ServerId) {
     let mut world = story(&[home]);
     let session = world.clients[0].session.unwrap();
@@ -446,7 +447,8 @@ fn nor_does_one_that_was_given_up_by_a_client_that_went_back() {
     given_up_handshake(ONE);
 }
 
-/// The leader does not hear the second server, which still serves when it applies the move to the first.
+/// The leader does not hear the second server, which still serves when it applies the move to the
+/// first.
 #[test]
 fn a_handshake_that_was_given_up_is_not_sent_to_the_next_leader() {
     let mut world = story(&[ONE]);
@@ -477,8 +479,8 @@ fn call(world: &mut World, server: ServerId) {
     world.connect(0, false);
 }
 
-/// The session of a client that reuses request numbers moves. The leader refuses a late request from the old
-/// connection, whose number is also in flight on the new one.
+/// The session of a client that reuses request numbers moves. The leader refuses a late request
+/// from the old connection, whose number is also in flight on the new one.
 #[test]
 fn the_refusal_of_a_late_request_is_not_the_answer_to_a_new_one() {
     let mut world = story(&[TWO, ONE]);
@@ -506,7 +508,8 @@ fn the_refusal_of_a_late_request_is_not_the_answer_to_a_new_one() {
     assert_eq!(refused.filter(|c| c.header.op == -1).count(), 1);
 }
 
-/// Checks the checkers: they notice if a server resends a request that is already in the next leader's history.
+/// Checks the checkers: they notice if a server resends a request that is already in the next
+/// leader's history.
 #[test]
 #[should_panic(expected = "after the session's request")]
 fn a_request_that_is_sent_twice_is_noticed() {

@@ -99,7 +99,8 @@ const USUAL: &[(Fault, u64)] = &[
 pub(crate) struct Weights(Vec<(Fault, u64)>);
 
 impl Weights {
-    /// A random selection of kinds, each with its default weight or more. Always includes those that end faults.
+    /// A random selection of kinds, each with its default weight or more. Always includes those
+    /// that end faults.
     pub(crate) fn some(rng: &mut Rng) -> Self {
         let mut weights = Vec::new();
         for (fault, weight) in USUAL {
@@ -231,8 +232,8 @@ impl World {
     }
 
     fn spoilt(&mut self, id: ServerId) -> &mut Disk {
-        // Only the process is killed. If the power failed too, the disk could lose its record of what is missing, which
-        // no server could notice.
+        // Only the process is killed. If the power failed too, the disk could lose its record of
+        // what is missing, which no server could notice.
         self.stop(id, false);
         self.checkers.has_forgotten(id);
         let disk = &mut self.nodes.get_mut(&id).expect("it exists").disk;
@@ -240,8 +241,8 @@ impl World {
         disk
     }
 
-    /// True if the voters with intact disks are a quorum without this one, in every configuration that any server
-    /// knows.
+    /// True if the voters with intact disks are a quorum without this one, in every configuration
+    /// that any server knows.
     pub(crate) fn can_spare(&self, id: ServerId) -> bool {
         let whole = |voter: ServerId| {
             let node = self.nodes.get(&voter);
@@ -275,8 +276,8 @@ impl World {
         self.pause(id, ms);
     }
 
-    /// Suspends a server several times. The others do not leave it: the first time is too short for that, and then they
-    /// expect more.
+    /// Suspends a server several times. The others do not leave it: the first time is too short for
+    /// that, and then they expect more.
     fn stall(&mut self, id: ServerId) {
         let sync_ms = TIMING.tick_ms * u64::from(TIMING.sync_limit);
         for longest_ms in [TIMING.silence_min_ms, sync_ms, sync_ms] {

@@ -1,4 +1,5 @@
-//! Confined clients, whose grants the superuser keeps changing. The model says what each of them reaches at each zxid.
+//! Confined clients, whose grants the superuser keeps changing. The model says what each of them
+//! reaches at each zxid.
 
 use node_core::proto::client::{EventType, Request};
 use node_core::replica::confinement::Confinement;

@@ -86,7 +86,8 @@ fn a_late_end_of_synchronization_extends_no_lease() {
     }));
 }
 
-/// A report from just before the client's next ping arrives after the timeout, while the client looks for another server.
+/// A report from just before the client's next ping arrives after the timeout, while the client
+/// looks for another server.
 #[test]
 fn a_late_report_does_not_prove_that_a_client_was_silent() {
     for phase in 0..5 {
@@ -105,7 +106,8 @@ fn a_late_report_does_not_prove_that_a_client_was_silent() {
     }
 }
 
-/// Server 2 reports an old ping as news, as it does after a suspension. The new leader has seen no handshake of the client.
+/// Server 2 reports an old ping as news, as it does after a suspension. The new leader has seen no
+/// handshake of the client.
 #[test]
 fn late_news_from_a_former_server_do_not_mislead_a_new_leader() {
     let timeout_ms = 3000;
@@ -126,7 +128,8 @@ fn late_news_from_a_former_server_do_not_mislead_a_new_leader() {
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
 
-/// The leader is a quorum by itself, so it waits for nobody's report. Its leases are dated ahead all the same.
+/// The leader is a quorum by itself, so it waits for nobody's report. Its leases are dated ahead
+/// all the same.
 #[test]
 fn a_client_has_time_to_leave_an_observer_of_the_only_voter() {
     let (observer, timeout_ms) = (ServerId(3), 590);
@@ -146,8 +149,9 @@ fn a_client_has_time_to_leave_an_observer_of_the_only_voter() {
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
 
-/// After an election, server 2 reports an old ping as news. Server 1 has the client, and sends its unanswered write again, which
-/// comes before its first report. Server 1 falls silent just before the client's next ping, with a lease from 1000 on.
+/// After an election, server 2 reports an old ping as news. Server 1 has the client, and sends its
+/// unanswered write again, which comes before its first report. Server 1 falls silent just before
+/// the client's next ping, with a lease from 1000 on.
 #[test]
 fn a_new_leader_waits_for_the_server_through_which_a_client_writes() {
     let (session, timeout_ms) = (SessionId(7), 3000);
@@ -179,7 +183,8 @@ fn a_server_that_is_behind_with_its_commits_lets_its_clients_go_in_time() {
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
 
-/// It keeps no clients for the next leader, but closes their connections only after the answers to committed writes.
+/// It keeps no clients for the next leader, but closes their connections only after the answers to
+/// committed writes.
 #[test]
 fn a_server_that_is_behind_and_whose_disk_hangs_lets_its_clients_go_in_time() {
     let (mut world, leader) = (story(3, 800), ServerId(3));
@@ -196,7 +201,8 @@ fn a_server_that_is_behind_and_whose_disk_hangs_lets_its_clients_go_in_time() {
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
 
-/// It proposes all the time, so its followers stay. Their reports and their clients' handshakes wait for the next batch.
+/// It proposes all the time, so its followers stay. Their reports and their clients' handshakes
+/// wait for the next batch.
 #[test]
 fn a_leader_ends_no_session_because_of_a_long_batch_of_writes() {
     const BATCH_MS: u64 = 1100;
@@ -222,7 +228,8 @@ fn a_server_lets_its_clients_go_in_time_during_a_long_batch_of_messages() {
     }));
 }
 
-/// Otherwise a leader that is cut off would answer reads for as long as it has requests in its queue.
+/// Otherwise a leader that is cut off would answer reads for as long as it has requests in its
+/// queue.
 #[test]
 fn a_forwarded_request_is_a_sign_of_life_when_it_arrives_not_when_its_turn_comes() {
     let (mut world, leader) = (story(3, 800), ServerId(3));

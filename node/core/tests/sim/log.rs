@@ -13,7 +13,8 @@ use crate::disk::{Image, LogOp, Tree};
 use crate::world::events::Event;
 use crate::world::{End, World};
 
-/// The time after which a disk counts as stuck. Shorter than in a real server, so that it happens often.
+/// The time after which a disk counts as stuck. Shorter than in a real server, so that it happens
+/// often.
 const STUCK_MS: u64 = 1_000;
 
 /// The most log that a learner gets instead of a snapshot.
@@ -92,7 +93,8 @@ impl World {
         packets.for_each(|packet| self.send_packet(end, packet));
     }
 
-    /// Sends one of Apache's learners all that it lacks. If it is refused, the administrator replaces it by one of ours.
+    /// Sends one of Apache's learners all that it lacks. If it is refused, the administrator
+    /// replaces it by one of ours.
     pub(crate) fn send_backlog(&mut self, end: End, learner: ServerId, backlog: Backlog) {
         let (disk, mut packets) = (&self.nodes[&end.0].disk, Vec::new());
         let sent = backlog.packets(disk.records(Zxid::ZERO), &disk.snapshot_zxids(), |it| {

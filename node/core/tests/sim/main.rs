@@ -1,8 +1,10 @@
-//! Simulates a whole ensemble in one thread. Messages are delayed, connections break, networks split, and servers crash
-//! and lose what they had not flushed. The checkers run after each step. A seed determines everything.
+//! Simulates a whole ensemble in one thread. Messages are delayed, connections break, networks
+//! split, and servers crash and lose what they had not flushed. The checkers run after each step. A
+//! seed determines everything.
 //!
-//! `SIM_SEEDS=FROM..TO` chooses the seeds (`random` for new ones), `SIM_SECONDS` sets how long to run, `SIM_SCENARIO`
-//! is one of `scenario::NAMES`, and `SIM_TRACE=1` prints everything that happened. A failure names its seed.
+//! `SIM_SEEDS=FROM..TO` chooses the seeds (`random` for new ones), `SIM_SECONDS` sets how long to
+//! run, `SIM_SCENARIO` is one of `scenario::NAMES`, and `SIM_TRACE=1` prints everything that
+//! happened. A failure names its seed.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
@@ -243,7 +245,8 @@ fn with_a_voter_down_only_what_goes_on_without_it_is_accepted() {
     }
 }
 
-/// Found by the mixed scenario, seed 561: a reconfiguration relied on a server that had lost its disk.
+/// Found by the mixed scenario, seed 561: a reconfiguration relied on a server that had lost its
+/// disk.
 #[test]
 fn a_voter_that_has_no_vote_carries_no_configuration() {
     let setup = Setup {

@@ -1,5 +1,6 @@
-//! The simplest model of what clients are promised: a map of nodes, changed by one request after the other. It keeps
-//! every past state, so that an answer can be compared with the state at its zxid.
+//! The simplest model of what clients are promised: a map of nodes, changed by one request after
+//! the other. It keeps every past state, so that an answer can be compared with the state at its
+//! zxid.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -95,7 +95,8 @@ fn a_server_that_could_not_lead_at_once_is_refused_with_the_reason() {
     });
 }
 
-/// The scenarios of all faults, with a request before each fault. Only the test's own seeds change by that.
+/// The scenarios of all faults, with a request before each fault. Only the test's own seeds change
+/// by that.
 #[test]
 fn every_promise_is_kept_whatever_is_asked() {
     let default = 0..depth::pick(depth::QUICK_CASES, 400);

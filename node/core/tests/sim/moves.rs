@@ -44,7 +44,8 @@ fn places(world: &World, session: SessionId) -> usize {
     places.filter(|place| place.session == session).count()
 }
 
-/// The first server does not know that the client has left, and gets a late request when there is another leader.
+/// The first server does not know that the client has left, and gets a late request when there is
+/// another leader.
 #[test]
 fn of_two_servers_that_are_called_at_once_one_has_the_session() {
     let setup = Setup {
@@ -83,7 +84,8 @@ fn of_two_servers_that_are_called_at_once_one_has_the_session() {
     });
 }
 
-/// Ids can be guessed. Such a client would get the session without a record of its move, and so beside its owner.
+/// Ids can be guessed. Such a client would get the session without a record of its move, and so
+/// beside its owner.
 #[test]
 fn who_asks_for_a_session_before_it_begins_does_not_get_it() {
     let setup = Setup {
@@ -120,7 +122,8 @@ fn who_asks_for_a_session_before_it_begins_does_not_get_it() {
     });
 }
 
-/// Each answer of the leader belongs to one sync, also if a write between them has already answered the first.
+/// Each answer of the leader belongs to one sync, also if a write between them has already answered
+/// the first.
 #[test]
 fn syncs_with_the_same_number_each_show_what_was_committed_before() {
     let setup = Setup {

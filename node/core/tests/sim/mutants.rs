@@ -1,7 +1,9 @@
-//! Puts bugs back one by one. The simulator must find each of them, and pass with the same seeds without it.
+//! Puts bugs back one by one. The simulator must find each of them, and pass with the same seeds
+//! without it.
 //!
-//! `cargo test -p node-core --features mutants --test mutants -- --nocapture` prints the table. `MUTANT=Zk4643,OldWords` tries
-//! only these. `MUTANT_SEEDS` is the most seeds to try for each, `SIM_SCENARIO` their scenario.
+//! `cargo test -p node-core --features mutants --test mutants -- --nocapture` prints the table.
+//! `MUTANT=Zk4643,OldWords` tries only these. `MUTANT_SEEDS` is the most seeds to try for each,
+//! `SIM_SCENARIO` their scenario.
 
 #![allow(
     dead_code,
@@ -81,8 +83,9 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::NewDiskLacksMismatch, repairs::PROMOTED_WHILE_ODD),
 ];
 
-/// One of four followers acknowledges a proposal, restarts, and is told to truncate its log. It loses power, under some
-/// seeds before it has logged the proposal again. Then a second follower acknowledges it.
+/// One of four followers acknowledges a proposal, restarts, and is told to truncate its log. It
+/// loses power, under some seeds before it has logged the proposal again. Then a second follower
+/// acknowledges it.
 const TAKEN_BACK: Story = Story {
     setup: Setup {
         voters: 5,
@@ -108,8 +111,8 @@ const TAKEN_BACK: Story = Story {
     },
 };
 
-/// A leader is cut off, and gets a `sync` after its successor has committed a write. It still leads by then, because it gives
-/// extra time to a follower that has kept it waiting before.
+/// A leader is cut off, and gets a `sync` after its successor has committed a write. It still leads
+/// by then, because it gives extra time to a follower that has kept it waiting before.
 const DEPOSED: Story = Story {
     setup: Setup {
         clients: 2,

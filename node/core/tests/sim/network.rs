@@ -86,8 +86,9 @@ impl Network {
 }
 
 impl World {
-    /// When the leader takes a client's request that arrives at `at`. In a busy driver, other packets and the requests of
-    /// other sessions overtake it. Syncs keep their order only among themselves. All requests of an Apache learner keep theirs.
+    /// When the leader takes a client's request that arrives at `at`. In a busy driver, other
+    /// packets and the requests of other sessions overtake it. Syncs keep their order only among
+    /// themselves. All requests of an Apache learner keep theirs.
     pub(crate) fn turn_of(&mut self, end: End, packet: &Packet, at: u64) -> u64 {
         let is_apache = self.owed.of_apache.contains(&end.0);
         let orders: &[_] = match packet {
@@ -189,7 +190,8 @@ impl World {
         }
     }
 
-    /// Closes one end. The other end learns of it after everything that was sent, unless the direction is blocked.
+    /// Closes one end. The other end learns of it after everything that was sent, unless the
+    /// direction is blocked.
     pub(crate) fn hang_up(&mut self, end: End) {
         if let Some(other) = self.ends.remove(&end) {
             self.ends.remove(&other);
@@ -254,7 +256,8 @@ impl World {
         let works = |a, b| self.connected(a, b, Port::Quorum);
         let is_refused = self.net.refused.contains(&(from, to, Port::Quorum));
         if is_refused || !works(from, to) || !works(to, from) {
-            // If the connection arrived twice and only this copy is refused, the first one stays open.
+            // If the connection arrived twice and only this copy is refused, the first one stays
+            // open.
             if !self.ends.contains_key(&(from, life, link)) {
                 self.tell(from, life, Input::LinkDown(link));
             }
@@ -330,7 +333,8 @@ impl World {
         }
     }
 
-    /// Finds a connection that one end keeps open although the other end is gone. Returns both servers.
+    /// Finds a connection that one end keeps open although the other end is gone. Returns both
+    /// servers.
     pub(crate) fn dead_connection(&self) -> Option<(ServerId, ServerId)> {
         let mut live = self.ends.iter().filter(|(end, _)| self.lives(end.0, end.1));
         let (end, other) = live.find(|(_, other)| !self.ends.contains_key(other))?;

@@ -67,7 +67,8 @@ pub(crate) struct Node {
     pub(crate) disk_fails: bool,
     /// It leads an established epoch.
     pub(crate) leads: bool,
-    /// The end of the committed history that the leader of each epoch has last sent it before NEWLEADER.
+    /// The end of the committed history that the leader of each epoch has last sent it before
+    /// NEWLEADER.
     sent_history: BTreeMap<Epoch, Zxid>,
     shipper: Shipper,
     pub(crate) standby: Standby,
@@ -163,7 +164,8 @@ impl Node {
 }
 
 impl World {
-    /// Passes an input to a server. Like the real driver, tells it first which clients were active if it asks for that.
+    /// Passes an input to a server. Like the real driver, tells it first which clients were active
+    /// if it asks for that.
     pub(crate) fn step(&mut self, id: ServerId, input: Input) {
         let now = self.now;
         let node = self.nodes.get_mut(&id).unwrap();
@@ -214,7 +216,8 @@ impl World {
         self.lives(id, life)
     }
 
-    /// A new leader applies its history before it tells its role, if a learner has waited for a snapshot.
+    /// A new leader applies its history before it tells its role, if a learner has waited for a
+    /// snapshot.
     fn note_establishment(&mut self, id: ServerId) {
         let mut steps = self.nodes[&id].steps.iter();
         steps.find(|step| matches!(step, Step::Perform(_)));
@@ -581,8 +584,8 @@ impl World {
         self.checkers.leader_established(id, role.epoch, &history);
     }
 
-    /// Servers that may have acknowledged more of an epoch than is on their disks now: the disks were damaged since, or
-    /// changed by a later leader.
+    /// Servers that may have acknowledged more of an epoch than is on their disks now: the disks
+    /// were damaged since, or changed by a later leader.
     fn exempt(&self, epoch: Epoch) -> BTreeSet<ServerId> {
         let later = |node: &Node| {
             let member = node.member();

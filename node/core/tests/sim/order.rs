@@ -1,8 +1,9 @@
 //! Checks the order in which a leader answers forwarded requests.
 //!
-//! Apache's learners compare each answer only with their oldest forwarded write or sync. If a later one is answered
-//! first, they wait for the older answer forever and stop serving. Our learners announce that they accept late answers
-//! to syncs. They match writes for each session by itself, which the checker of histories covers.
+//! Apache's learners compare each answer only with their oldest forwarded write or sync. If a later
+//! one is answered first, they wait for the older answer forever and stop serving. Our learners
+//! announce that they accept late answers to syncs. They match writes for each session by itself,
+//! which the checker of histories covers.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -36,8 +37,8 @@ impl Owed {
         }
     }
 
-    /// Checks a packet that is being sent. Ignores sessions whose clients reuse request numbers, since those are
-    /// ambiguous.
+    /// Checks a packet that is being sent. Ignores sessions whose clients reuse request numbers,
+    /// since those are ambiguous.
     pub(crate) fn sent(
         &mut self,
         from: End,

@@ -37,7 +37,8 @@ fn a_session_that_has_ended_does_not_pass_for_a_local_one() {
     crate::tell(&crate::stories::LATE_WRITE);
 }
 
-/// Three servers, of which these have the policy. Server 1 has a quiet client with a timeout of 2 s.
+/// Three servers, of which these have the policy. Server 1 has a quiet client with a timeout of 2
+/// s.
 fn story(policy: ClientPolicy, servers: &[ServerId]) -> World {
     let mut world = World::new(
         0,

@@ -1,5 +1,5 @@
-//! Reconfigurations of the ensemble. Clients request them, and the leader's own checks decide: the simulator has no
-//! rules of its own.
+//! Reconfigurations of the ensemble. Clients request them, and the leader's own checks decide: the
+//! simulator has no rules of its own.
 
 use std::collections::BTreeSet;
 
@@ -90,8 +90,8 @@ impl World {
         }
     }
 
-    /// Sends a request from some connected client. Prefers a client of the leader, which is heard even if the leader is
-    /// cut off.
+    /// Sends a request from some connected client. Prefers a client of the leader, which is heard
+    /// even if the leader is cut off.
     pub(crate) fn ask_somebody(&mut self, request: Request) {
         let leader = self.leader();
         let at = |index: &usize| {

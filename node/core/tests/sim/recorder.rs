@@ -15,7 +15,8 @@ use crate::model::Answer;
 pub(crate) struct Recorder {
     pub(crate) events: Vec<Event>,
     ops: u64,
-    /// True after something that the history checker does not know, such as ClickHouse's writes. Only the model judges the rest.
+    /// True after something that the history checker does not know, such as ClickHouse's writes.
+    /// Only the model judges the rest.
     has_ended: bool,
     waiting: BTreeMap<u64, Call>,
 }

@@ -1,12 +1,16 @@
-//! The judge for recovery. Damage, repairs, planned stops, restarts of all, reconfigurations, lost calls, slow links and
-//! observer masters come together, and again and again. Beside the checkers of every run, these rules hold:
+//! The judge for recovery. Damage, repairs, planned stops, restarts of all, reconfigurations, lost
+//! calls, slow links and observer masters come together, and again and again. Beside the checkers
+//! of every run, these rules hold:
 //!
-//! 1. No repair discards a right tree, or the last right copy of a node. None relies on a voter that is stopping ([`crate::damage`]).
-//!    No snapshot replaces a right copy by a wrong one, unless the old tree is kept and the alert fires ([`crate::disputes`]).
+//! 1. No repair discards a right tree, or the last right copy of a node. None relies on a voter
+//!    that is stopping ([`crate::damage`]). No snapshot replaces a right copy by a wrong one,
+//!    unless the old tree is kept and the alert fires ([`crate::disputes`]).
 //! 2. A server that has known of a mismatch knows of it after a restart.
-//! 3. Once the faults end, all serve within [`RECOVERY_MS`]. Then all trees become equal, or the leader names the tie.
+//! 3. Once the faults end, all serve within [`RECOVERY_MS`]. Then all trees become equal, or the
+//!    leader names the tie.
 //! 4. If they are equal, the next damage is repaired.
-//! 5. Whatever has happened before, a leader that trickles or hangs is replaced in time, and one on links that are slow for all stays.
+//! 5. Whatever has happened before, a leader that trickles or hangs is replaced in time, and one on
+//!    links that are slow for all stays.
 
 use node_core::peer::effect::Input;
 use node_core::proto::quorum::Packet;
@@ -247,7 +251,8 @@ fn the_next_damage_is_repaired(world: &mut World) {
         if are_equal(world) {
             break;
         }
-        // A write that was damaged just before the faults ended has been applied since the trees were equal.
+        // A write that was damaged just before the faults ended has been applied since the trees
+        // were equal.
         if !trees_become_equal(world) {
             return;
         }
@@ -288,7 +293,8 @@ fn write_bytes(world: &mut World, bytes: usize) {
     world.ask_somebody(create(path, 0, data.into()));
 }
 
-/// Its link carries little more than its pings. There is one large write, or a stream of smaller ones.
+/// Its link carries little more than its pings. There is one large write, or a stream of smaller
+/// ones.
 fn a_leader_trickles(world: &mut World, leader: ServerId) {
     come_to(world, 0, leader);
     let rate = 1000 * (world.nodes.len() as u64 - 1);
@@ -304,7 +310,8 @@ fn a_leader_trickles(world: &mut World, leader: ServerId) {
     }
 }
 
-/// It says that it is alive until its disk counts as hanging. From then on it has the time of any silent leader.
+/// It says that it is alive until its disk counts as hanging. From then on it has the time of any
+/// silent leader.
 fn a_leader_hangs_in_a_flush(world: &mut World, leader: ServerId) {
     world.pause(leader, 10 * SYNC_MS);
     for _ in 0..6 {

@@ -186,7 +186,8 @@ fn a_few_observers_stay_with_the_leader() {
     assert_eq!(masters(&in_zones(10)), [3; 9]);
 }
 
-/// Empties all observers, and starts them at once. Returns the most snapshots that each voter has sent at a time.
+/// Empties all observers, and starts them at once. Returns the most snapshots that each voter has
+/// sent at a time.
 fn join_at_once(world: &mut World) -> [usize; 3] {
     // The recent transactions in memory must not reach back to the beginning.
     for _ in 0..600 {

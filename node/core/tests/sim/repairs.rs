@@ -1,4 +1,5 @@
-//! Stories about repairs, most of which must not begin. Each is a test in `digests.rs`, and `mutants.rs` runs some with the bug they are about.
+//! Stories about repairs, most of which must not begin. Each is a test in `digests.rs`, and
+//! `mutants.rs` runs some with the bug they are about.
 
 use node_core::peer::cause::DropCause;
 use node_core::zxid::ServerId;
@@ -17,8 +18,9 @@ const SETUP: Setup = Setup {
     ..THREE
 };
 
-/// A node is damaged on its way to one follower while the other is down. The damaged one leads next, and passes it on. Then all
-/// restart. Under some seeds no digest has shown the damage until then, and under some the logs begin after it.
+/// A node is damaged on its way to one follower while the other is down. The damaged one leads
+/// next, and passes it on. Then all restart. Under some seeds no digest has shown the damage until
+/// then, and under some the logs begin after it.
 pub(crate) const SPREAD: Story = Story {
     setup: SETUP,
     tell: |world| {
@@ -68,7 +70,8 @@ pub(crate) const STOPS_AFTER_ITS_ANSWER: Story = Story {
     },
 };
 
-/// The leader is repaired, so both followers have differed from it. Then each of them is damaged in turn.
+/// The leader is repaired, so both followers have differed from it. Then each of them is damaged in
+/// turn.
 pub(crate) const ONE_AFTER_THE_OTHER: Story = Story {
     setup: SETUP,
     tell: |world| {
@@ -103,7 +106,8 @@ pub(crate) const ONE_AGAINST_ONE: Story = Story {
     },
 };
 
-/// An observer without a disk knows that its tree differs, gets a vote and with it a disk, and restarts.
+/// An observer without a disk knows that its tree differs, gets a vote and with it a disk, and
+/// restarts.
 pub(crate) const PROMOTED_WHILE_ODD: Story = Story {
     setup: Setup {
         observers: 1,
@@ -156,7 +160,8 @@ pub(crate) const LOST_ORDER: Story = Story {
     },
 };
 
-/// Starts an ensemble in which all have just compared a digest. Returns its leader and its followers.
+/// Starts an ensemble in which all have just compared a digest. Returns its leader and its
+/// followers.
 fn begin<const N: usize>(world: &mut World) -> (ServerId, [ServerId; N]) {
     settle(world);
     world.mood = Mood::Quiet;

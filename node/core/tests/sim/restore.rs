@@ -1,5 +1,6 @@
-//! A restore in place under faults (docs/reference/server.md). Client 0 drives the real [`Restoration`], as the AdminServer does or as
-//! `zke` does, and repeats it when it breaks off. The model knows its steps, so all other clients are checked meanwhile.
+//! A restore in place under faults (docs/reference/server.md). Client 0 drives the real
+//! [`Restoration`], as the AdminServer does or as `zke` does, and repeats it when it breaks off.
+//! The model knows its steps, so all other clients are checked meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +25,8 @@ const RESTORER: usize = 0;
 /// Its longest wait for an answer.
 const TIME_LIMIT_MS: u64 = 3000;
 
-/// Takes a copy of the tree, lets the clients change it, and restores it: under faults, and then without.
+/// Takes a copy of the tree, lets the clients change it, and restores it: under faults, and then
+/// without.
 pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
     let mut scenario = Scenario::of(seed, None);
     scenario.setup.clients += 1;
@@ -163,7 +165,8 @@ impl Attempt<'_> {
         None
     }
 
-    /// Waits for the next answer. Faults come while steps are in flight, and half of them cost the leader its role.
+    /// Waits for the next answer. Faults come while steps are in flight, and half of them cost the
+    /// leader its role.
     fn receive(&self, world: &mut World) -> Option<ErrorCode> {
         if let Some(scenario) = self.faults.filter(|_| world.rng.one_in(25)) {
             match world.rng.range(0, 4) {
@@ -180,8 +183,8 @@ impl Attempt<'_> {
         world.clients[RESTORER].restored.pop_front()
     }
 
-    /// Unless other clients have written since `present`: checks that the nodes are the wanted ones, and that no version or sequence
-    /// number is below one that its path has had.
+    /// Unless other clients have written since `present`: checks that the nodes are the wanted
+    /// ones, and that no version or sequence number is below one that its path has had.
     fn check_tree(&self, world: &mut World, root: &str, present: &Replica) {
         let (checkers, own) = (&world.checkers, world.clients[RESTORER].session);
         let (model, began) = (&checkers.model, present.last_zxid());

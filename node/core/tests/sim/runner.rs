@@ -85,7 +85,8 @@ fn now() -> Instant {
     Instant::now()
 }
 
-/// Runs seeds on all processors until the range or the time is used up. Panics at a failure and names the seed.
+/// Runs seeds on all processors until the range or the time is used up. Panics at a failure and
+/// names the seed.
 pub(crate) fn run_all(
     seeds: Range<u64>,
     time: Option<Duration>,

@@ -210,8 +210,9 @@ pub(crate) fn heal(world: &mut World) {
     world.update_election_links();
 }
 
-/// True if some voter's configuration has too few intact disks for a quorum. This happens if a server loses its disk,
-/// and the leader, before it knows, removes another voter. Only an administrator could then decide which data counts.
+/// True if some voter's configuration has too few intact disks for a quorum. This happens if a
+/// server loses its disk, and the leader, before it knows, removes another voter. Only an
+/// administrator could then decide which data counts.
 pub(crate) fn has_lost_its_quorum(world: &World) -> bool {
     let votes = |id: ServerId| world.nodes.get(&id).is_some_and(|node| node.disk.votes());
     let voters = world.nodes.values().filter(|node| node.disk.votes());
@@ -219,7 +220,8 @@ pub(crate) fn has_lost_its_quorum(world: &World) -> bool {
     members.any(|member| !member.peer().configs().is_quorum(votes))
 }
 
-/// Checks that the ensemble recovers without faults and accepts writes, and that everything clients saw was right.
+/// Checks that the ensemble recovers without faults and accepts writes, and that everything clients
+/// saw was right.
 pub(crate) fn recover(world: &mut World) {
     heal(world);
     world.mood = Mood::Quiet;
@@ -230,7 +232,8 @@ pub(crate) fn recover(world: &mut World) {
         world.counts.lost_quorums += 1;
         return;
     }
-    // A fault that a server has not noticed yet may still cost the leader its role, but not for long.
+    // A fault that a server has not noticed yet may still cost the leader its role, but not for
+    // long.
     let before = world.checkers.zxids.len();
     while world.checkers.zxids.len() == before || !world.is_healthy() {
         assert!(
@@ -253,9 +256,9 @@ pub(crate) fn recover(world: &mut World) {
 
 /// Checks that every client is served again, and then that exactly the abandoned sessions end.
 fn clients_recover(world: &mut World) {
-    // A connection that lost a message in the last fault is noticed only by its silence. That takes longer than a
-    // client waits for an answer that was lost with it. A flush that began while its disk hung has not ended yet, and the
-    // others may need it.
+    // A connection that lost a message in the last fault is noticed only by its silence. That takes
+    // longer than a client waits for an answer that was lost with it. A flush that began while its
+    // disk hung has not ended yet, and the others may need it.
     let all_hear = |w: &World| {
         let flushed = w.nodes.values().all(|node| !node.flushing);
         flushed && w.dead_connection().is_none() && w.is_healthy()
@@ -271,7 +274,8 @@ fn clients_recover(world: &mut World) {
     let answered: Vec<u64> = world.clients.iter().map(|c| c.answered).collect();
     let all_write = |w: &World| {
         let mut both = w.clients.iter().zip(&answered);
-        // A client that has fallen silent may get the answers to its last requests, and lose its session later.
+        // A client that has fallen silent may get the answers to its last requests, and lose its
+        // session later.
         both.all(|(client, before)| client.answered > before + 3 && client.silent_until <= w.now)
     };
     let by = world.now + RECOVERY_MS;

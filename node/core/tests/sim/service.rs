@@ -1,5 +1,6 @@
-//! A server's connections to its clients. Requests are taken in order. Reads are answered from the tree. If the connection has
-//! a write in flight, they wait for its answer. All messages to a client go through one queue.
+//! A server's connections to its clients. Requests are taken in order. Reads are answered from the
+//! tree. If the connection has a write in flight, they wait for its answer. All messages to a
+//! client go through one queue.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

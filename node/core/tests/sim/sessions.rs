@@ -17,11 +17,12 @@ use crate::world::{Setup, World};
 
 const ONE: ServerId = ServerId(1);
 
-/// How much later than its timeout a session may end. It ends with a tick, and its server may report the client's last
-/// message with a delay.
+/// How much later than its timeout a session may end. It ends with a tick, and its server may
+/// report the client's last message with a delay.
 const LATE_MS: u64 = 600;
 
-/// An ensemble led by the last server, with a client of the first one that has requested this timeout.
+/// An ensemble led by the last server, with a client of the first one that has requested this
+/// timeout.
 fn story(voters: i64, timeout_ms: i32) -> World {
     let setup = Setup { voters, ..THREE };
     story_in(setup, timeout_ms)
@@ -117,7 +118,8 @@ fn the_last_word_on_a_connection_counts() {
     }
 }
 
-/// Its server tells the leader only now and then whom it has heard, though the leader asks more often.
+/// Its server tells the leader only now and then whom it has heard, though the leader asks more
+/// often.
 #[test]
 fn who_speaks_just_before_its_time_out_keeps_its_session() {
     const TIMEOUT_MS: i32 = 610;
@@ -151,7 +153,8 @@ fn a_pause_of_the_leader_makes_no_session_live_longer() {
     }
 }
 
-/// Leader and followers have had pauses before, so none of them gives up another because of this one.
+/// Leader and followers have had pauses before, so none of them gives up another because of this
+/// one.
 #[test]
 fn a_network_that_stalls_ends_no_session() {
     let mut world = story(3, 600);
@@ -172,8 +175,9 @@ fn a_network_that_stalls_ends_no_session() {
     assert_eq!(world.clients[0].session, session);
 }
 
-/// The client is answered all the time. Its server waits longer than usual for the leader, because that has stalled before.
-/// Meanwhile the leader goes on with the third server, and hears nothing of the client.
+/// The client is answered all the time. Its server waits longer than usual for the leader, because
+/// that has stalled before. Meanwhile the leader goes on with the third server, and hears nothing
+/// of the client.
 #[test]
 fn a_server_that_is_cut_off_costs_its_clients_no_session() {
     for timeout_ms in [800, 1200, 2000] {
@@ -272,8 +276,8 @@ fn cut_off(world: &mut World) {
     }
 }
 
-/// The client pings after a third of its timeout, as most do. When its server lets it go, it needs a quarter to find another
-/// one. The leader has not heard of its last pings.
+/// The client pings after a third of its timeout, as most do. When its server lets it go, it needs
+/// a quarter to find another one. The leader has not heard of its last pings.
 #[test]
 fn a_client_that_seldom_pings_has_time_to_leave_a_server_that_is_cut_off() {
     for (timeout_ms, phase) in [800, 1200, 2000, 4000]
@@ -311,7 +315,8 @@ fn a_client_that_seldom_pings_has_time_to_leave_a_server_that_is_cut_off() {
     }
 }
 
-/// The server hears a client for the last time while it is cut off, and tells the leader much later.
+/// The server hears a client for the last time while it is cut off, and tells the leader much
+/// later.
 #[test]
 fn late_news_of_a_client_make_its_session_live_no_longer() {
     const TIMEOUT_MS: u64 = 4000;
@@ -333,7 +338,8 @@ fn late_news_of_a_client_make_its_session_live_no_longer() {
     }
 }
 
-/// The disks are so slow that a session is created only after its timeout. The client waits, and can say nothing.
+/// The disks are so slow that a session is created only after its timeout. The client waits, and
+/// can say nothing.
 #[test]
 fn a_session_does_not_end_before_it_has_begun() {
     const TIMEOUT_MS: i32 = 400;
@@ -362,8 +368,9 @@ fn a_session_does_not_end_before_it_has_begun() {
     assert!(late > 0, "no disk was slow enough");
 }
 
-/// The others notice at once that they have lost the leader, and go on with a new one. The old leader waits longer for them,
-/// because one has stalled before. Its client is answered all the time.
+/// The others notice at once that they have lost the leader, and go on with a new one. The old
+/// leader waits longer for them, because one has stalled before. Its client is answered all the
+/// time.
 #[test]
 fn a_leader_that_is_cut_off_costs_its_clients_no_session() {
     for timeout_ms in [400, 600, 800, 1200, 2000] {
@@ -387,8 +394,9 @@ fn a_leader_that_is_cut_off_costs_its_clients_no_session() {
     }
 }
 
-/// Runs for three timeouts, and calls `meanwhile` with each millisecond. The client pings after a third of its timeout. When
-/// its server lets it go, it needs a quarter to find server 2. Returns true if it still has its session.
+/// Runs for three timeouts, and calls `meanwhile` with each millisecond. The client pings after a
+/// third of its timeout. When its server lets it go, it needs a quarter to find server 2. Returns
+/// true if it still has its session.
 pub(crate) fn moves_in_time(world: &mut World, mut meanwhile: impl FnMut(&mut World, u64)) -> bool {
     rest(world);
     world.clients[0].only = Some(ServerId(2));
@@ -459,7 +467,8 @@ fn a_server_whose_reports_are_delayed_lets_its_clients_go_in_time() {
     }
 }
 
-/// The leader notices it late if a follower has stalled before. The others notice it at once if their connections are reset.
+/// The leader notices it late if a follower has stalled before. The others notice it at once if
+/// their connections are reset.
 #[test]
 fn a_server_that_is_cut_off_with_its_leader_lets_its_clients_go_in_time() {
     for timeout_ms in [400, 600, 800, 1200, 2000] {
@@ -508,8 +517,8 @@ fn a_client_has_time_to_leave_a_server_that_falls_silent_after_an_election() {
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
 
-/// Server 2 hangs, and its client moves to server 1. Server 2 wakes up, and reports an old ping as news. Then server 1
-/// falls silent before the client's next ping.
+/// Server 2 hangs, and its client moves to server 1. Server 2 wakes up, and reports an old ping as
+/// news. Then server 1 falls silent before the client's next ping.
 #[test]
 fn late_news_from_a_former_server_cost_a_client_no_time_to_leave_its_present_one() {
     let ping_ms = 10;
@@ -528,7 +537,8 @@ fn late_news_from_a_former_server_cost_a_client_no_time_to_leave_its_present_one
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
 
-/// The network stalls in both directions. Then the leader's pings arrive, or only the first one, but the answers do not.
+/// The network stalls in both directions. Then the leader's pings arrive, or only the first one,
+/// but the answers do not.
 #[test]
 fn a_ping_that_was_held_up_does_not_make_a_server_keep_its_clients_longer() {
     for only_first in [false, true] {

@@ -1,4 +1,5 @@
-//! A backup that reads one server's files. All that it gets must be a part of the final history, without a hole.
+//! A backup that reads one server's files. All that it gets must be a part of the final history,
+//! without a hole.
 //!
 //! It only looks on: it uses no random numbers and schedules nothing.
 
@@ -19,7 +20,8 @@ pub(crate) struct Shipper {
 }
 
 impl Shipper {
-    /// Checks what a server offers, and reads a part of it now and then. Returns the number of records.
+    /// Checks what a server offers, and reads a part of it now and then. Returns the number of
+    /// records.
     pub(crate) fn ship(&mut self, now: u64, newest: Zxid, disk: &Disk, checkers: &Checkers) -> u64 {
         assert!(
             newest.counter() == 0 || checkers.at(newest).is_some(),

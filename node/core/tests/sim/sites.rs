@@ -1,5 +1,6 @@
-//! Sites: standbys that know one address, behind which a load balancer picks any server (docs/reference/sites.md). All checkers for
-//! standbys hold for them, and home's voters come and go freely.
+//! Sites: standbys that know one address, behind which a load balancer picks any server
+//! (docs/reference/sites.md). All checkers for standbys hold for them, and home's voters come and
+//! go freely.
 
 use bytes::{Bytes, BytesMut};
 use node_core::member::{ClientPolicy, SessionKind};
@@ -34,7 +35,8 @@ pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
     standby::run_after(begin, seed, traced)
 }
 
-/// A site asks for a voter's place, for a vote and for another membership, at the leader and at the followers.
+/// A site asks for a voter's place, for a vote and for another membership, at the leader and at the
+/// followers.
 pub(crate) const IMPOSTOR: Story = Story {
     setup: Setup {
         clients: 1,
@@ -130,7 +132,8 @@ pub(crate) const EMPTIED_HOME: Story = Story {
 };
 
 impl World {
-    /// The server that a site's call reaches. The load balancer is sometimes late to learn that one does not serve.
+    /// The server that a site's call reaches. The load balancer is sometimes late to learn that one
+    /// does not serve.
     pub(crate) fn balance(&mut self) -> ServerId {
         let mut all = source(self);
         if !self.rng.one_in(4) {
@@ -139,7 +142,8 @@ impl World {
         self.rng.pick(&all).unwrap_or(ServerId(1))
     }
 
-    /// Sends a request of the first client over the first site's connection, as the superuser. That server itself would not.
+    /// Sends a request of the first client over the first site's connection, as the superuser. That
+    /// server itself would not.
     fn send_as_site(&mut self, request: &Request) {
         let is_its = |end: &&(ServerId, u64, LinkId)| end.0 == STANDBYS[0];
         let end = *self.ends.keys().find(is_its).unwrap();

@@ -1,5 +1,5 @@
-//! Standbys: three servers that follow the ensemble without being listed there, and are promoted when it is gone
-//! (docs/reference/replication.md). The usual checkers hold for them, too.
+//! Standbys: three servers that follow the ensemble without being listed there, and are promoted
+//! when it is gone (docs/reference/replication.md). The usual checkers hold for them, too.
 
 use node_core::limits::PROMOTION_EPOCHS;
 use node_core::peer::Standby;
@@ -23,7 +23,8 @@ use crate::world::{Setup, World};
 
 pub(crate) const STANDBYS: [ServerId; 3] = [ServerId(11), ServerId(12), ServerId(13)];
 
-/// The faults of a seed hit source and standbys alike. The source ends in the midst of them, and they go on after the promotion.
+/// The faults of a seed hit source and standbys alike. The source ends in the midst of them, and
+/// they go on after the promotion.
 pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
     run_after(begin, seed, traced)
 }
@@ -99,7 +100,8 @@ pub(crate) const BYSTANDERS: Story = Story {
     },
 };
 
-/// The source begins anew on empty disks, and uses the same zxids again. Its epochs overtake those of the standbys.
+/// The source begins anew on empty disks, and uses the same zxids again. Its epochs overtake those
+/// of the standbys.
 pub(crate) const EMPTIED_SOURCE: Story = Story {
     setup: Setup {
         clients: 3,
@@ -145,8 +147,9 @@ pub(crate) fn empty_the_source(world: &mut World) {
     );
 }
 
-/// A write is only in the log of one voter, which wins the next election and dies before it is established. The others go on
-/// without that write, so a standby that had got it would take their history for one that has lost data.
+/// A write is only in the log of one voter, which wins the next election and dies before it is
+/// established. The others go on without that write, so a standby that had got it would take their
+/// history for one that has lost data.
 pub(crate) const FALSE_START: Story = Story {
     setup: Setup {
         clients: 1,
@@ -190,7 +193,8 @@ pub(crate) const FALSE_START: Story = Story {
 };
 
 impl World {
-    /// Checks that a standby only observes and keeps its list, and that a promoted one leaves epochs to its source.
+    /// Checks that a standby only observes and keeps its list, and that a promoted one leaves
+    /// epochs to its source.
     pub(crate) fn standby_keeps_its_place(&self, id: ServerId, role: &RoleInfo) {
         match self.nodes[&id].standby {
             Standby::No => {}
@@ -240,8 +244,8 @@ fn begin(world: &mut World) {
     begin_with(world, &voters);
 }
 
-/// Starts the source and its standbys, which are a site if they list no `voters`. One node stays for ever: a tree without any of its
-/// old ones would count as a stranger's.
+/// Starts the source and its standbys, which are a site if they list no `voters`. One node stays
+/// for ever: a tree without any of its old ones would count as a stranger's.
 pub(crate) fn begin_with(world: &mut World, voters: &str) {
     for id in STANDBYS {
         let list = format!("{voters}server.{id}=s{id}:1:2:observer\n");
@@ -302,7 +306,8 @@ fn wait_until_at_rest(world: &mut World) {
     world.run_for(100);
 }
 
-/// Follows the steps in the manual, in any order and with crashes in between. Returns false if they forbid a promotion.
+/// Follows the steps in the manual, in any order and with crashes in between. Returns false if they
+/// forbid a promotion.
 fn promote(world: &mut World) -> bool {
     let position = |id: ServerId| world.peer(id).standby_at().unwrap();
     let at = STANDBYS.map(position).into_iter().max().unwrap();

@@ -1,5 +1,5 @@
-//! Stories: situations that random runs seldom reach. Each is a test in `main.rs`, and `mutants.rs` runs it with the
-//! bug it is about.
+//! Stories: situations that random runs seldom reach. Each is a test in `main.rs`, and `mutants.rs`
+//! runs it with the bug it is about.
 
 use node_core::member::{ClientPolicy, SessionKind};
 use node_core::peer::effect::Input;
@@ -18,7 +18,8 @@ pub(crate) struct Story {
     pub(crate) tell: fn(&mut World),
 }
 
-/// In an ensemble with local sessions, a follower forwards a write of a global session whose end it has not seen yet.
+/// In an ensemble with local sessions, a follower forwards a write of a global session whose end it
+/// has not seen yet.
 pub(crate) const LATE_WRITE: Story = Story {
     setup: Setup {
         clients: 1,
@@ -56,8 +57,8 @@ pub(crate) const LATE_WRITE: Story = Story {
     },
 };
 
-/// A session expires, but its leader hands over before the end of the session is committed. No server may say that it
-/// has ended.
+/// A session expires, but its leader hands over before the end of the session is committed. No
+/// server may say that it has ended.
 pub(crate) const HAND_OVER: Story = Story {
     setup: Setup {
         clients: 1,
@@ -88,8 +89,8 @@ pub(crate) const HAND_OVER: Story = Story {
     },
 };
 
-/// A leader is suspended for longer than a session's timeout, and still leads. Its followers answer the clients all the
-/// time.
+/// A leader is suspended for longer than a session's timeout, and still leads. Its followers answer
+/// the clients all the time.
 pub(crate) const STALLS: Story = Story {
     setup: Setup {
         clients: 2,
@@ -120,8 +121,8 @@ pub(crate) const STALLS: Story = Story {
     },
 };
 
-/// A server loses its disk in the first epoch. The new connections bring votes that the others sent before they had a
-/// leader.
+/// A server loses its disk in the first epoch. The new connections bring votes that the others sent
+/// before they had a leader.
 pub(crate) const OLD_WORDS: Story = Story {
     setup: THREE,
     tell: |world| {
@@ -159,7 +160,8 @@ pub(crate) const NEW_VOTER: Story = Story {
     },
 };
 
-/// A follower becomes an observer, and hears of that late. It will close its connection, even if it has its vote back by then.
+/// A follower becomes an observer, and hears of that late. It will close its connection, even if it
+/// has its vote back by then.
 pub(crate) const DEMOTED: Story = Story {
     setup: Setup {
         reconfig_enabled: true,

@@ -1,4 +1,5 @@
-//! Tests in which a server takes over a leader's history by a snapshot, and something interrupts that.
+//! Tests in which a server takes over a leader's history by a snapshot, and something interrupts
+//! that.
 
 use node_core::peer::Peer;
 use node_core::zxid::ServerId;
@@ -8,19 +9,22 @@ use crate::for_each_seed;
 use crate::scenario::{THREE, settle};
 use crate::world::{Setup, World};
 
-/// True if a snapshot of the leader has arrived at this server, and the server has not got everything else yet.
+/// True if a snapshot of the leader has arrived at this server, and the server has not got
+/// everything else yet.
 fn takes_over(world: &World, id: ServerId) -> bool {
     let node = &world.nodes[&id];
     let is_replacing = |server: &node_core::server::Server| server.log().is_replacing();
     !node.received.is_empty() || node.server.as_ref().is_some_and(is_replacing)
 }
 
-/// Server 1 leads. Its last commit is known to nobody else, but server 2 has the transaction on its disk. Then server 2
-/// leads. Its tree still ends before that transaction, and so does the snapshot that server 1 gets. Server 2 crashes
-/// before it has sent the rest. Now servers 1 and 3 must not go on without that transaction.
+/// Server 1 leads. Its last commit is known to nobody else, but server 2 has the transaction on its
+/// disk. Then server 2 leads. Its tree still ends before that transaction, and so does the snapshot
+/// that server 1 gets. Server 2 crashes before it has sent the rest. Now servers 1 and 3 must not
+/// go on without that transaction.
 #[test]
 fn a_leaders_snapshot_takes_nothing_away_that_is_committed() {
-    // With so few recent transactions, server 1 cannot tell if it has the same history, and asks for everything.
+    // With so few recent transactions, server 1 cannot tell if it has the same history, and asks
+    // for everything.
     let setup = Setup { recent: 1, ..THREE };
     for_each_seed(0..100, &setup, |world| {
         settle(world);

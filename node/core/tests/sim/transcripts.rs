@@ -1,4 +1,5 @@
-//! Transcripts of short runs, with all inputs and effects of each server. `UPDATE_EXPECT=1` rewrites them.
+//! Transcripts of short runs, with all inputs and effects of each server. `UPDATE_EXPECT=1`
+//! rewrites them.
 
 use expect_test::{ExpectFile, expect_file};
 use node_core::zxid::ServerId;

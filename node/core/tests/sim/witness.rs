@@ -1,5 +1,5 @@
-//! A client that is told about every change, by a recursive watch on the root: also while its server has no leader, and
-//! again after each reconnect.
+//! A client that is told about every change, by a recursive watch on the root: also while its
+//! server has no leader, and again after each reconnect.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! The simulated world: an ensemble with its time, network, disks and crashes, all determined by a seed.
+//! The simulated world: an ensemble with its time, network, disks and crashes, all determined by a
+//! seed.
 
 pub(crate) mod events;
 
@@ -40,10 +41,11 @@ pub(crate) struct Setup {
     pub(crate) observers_keep_disk: bool,
     pub(crate) reconfig_enabled: bool,
     pub(crate) clients: usize,
-    /// True if a server with an unused disk may assume that it is new. Otherwise it must first see that no voter has
-    /// any history.
+    /// True if a server with an unused disk may assume that it is new. Otherwise it must first see
+    /// that no voter has any history.
     pub(crate) trusts_empty: bool,
-    /// Recent transactions that a peer gets when it starts. With few, learners often need a snapshot.
+    /// Recent transactions that a peer gets when it starts. With few, learners often need a
+    /// snapshot.
     pub(crate) recent: usize,
     /// The most transactions in one epoch.
     pub(crate) last_counter: u32,
@@ -63,7 +65,8 @@ pub(crate) struct World {
     pub(crate) setup: Setup,
     /// The ensemble's secret for session passwords, if it has one.
     pub(crate) secret: Option<Secret>,
-    /// True if servers keep hardly any transactions in memory, so that leaders often read their logs.
+    /// True if servers keep hardly any transactions in memory, so that leaders often read their
+    /// logs.
     keeps_little: bool,
     pub(crate) config: QuorumConfig,
     /// Future events by time, in the order in which they were scheduled.
@@ -91,7 +94,8 @@ pub(crate) struct World {
     pub(crate) acknowledged: Zxid,
     /// Sessions whose clients know that they have ended.
     pub(crate) ended: Vec<SessionId>,
-    /// True if no session may end whose client was answered recently. Clients are then never silent for long.
+    /// True if no session may end whose client was answered recently. Clients are then never silent
+    /// for long.
     pub(crate) keeps_sessions: bool,
     /// Set since all faults have ended. Every later request is answered, or its connection closes.
     pub(crate) peace_since: Option<u64>,
@@ -101,7 +105,8 @@ pub(crate) struct World {
     /// Requests that servers have forwarded to a leader.
     pub(crate) forwarded: BTreeSet<(ServerId, SessionId, i32, Bytes)>,
     pub(crate) last_forwarded: Option<ForwardedRequest>,
-    /// When the last request of each session, and the last sync, from one end of a connection gets its turn on the leader.
+    /// When the last request of each session, and the last sync, from one end of a connection gets
+    /// its turn on the leader.
     pub(crate) last_requests: BTreeMap<(End, Option<SessionId>), u64>,
     pub(crate) owed: Owed,
     /// The options of the servers that start from now on.
@@ -191,7 +196,8 @@ impl World {
         world
     }
 
-    /// Sets the policy of these servers, before they start. Two of three clients accept a read-only server.
+    /// Sets the policy of these servers, before they start. Two of three clients accept a read-only
+    /// server.
     pub(crate) fn set_policy(&mut self, policy: ClientPolicy, servers: &[ServerId]) {
         self.policies = servers.iter().map(|id| (*id, policy)).collect();
         self.checkers.has_local_sessions = policy.sessions != SessionKind::Global;
@@ -200,7 +206,8 @@ impl World {
         }
     }
 
-    /// Lets observers learn through the quorum ports of others, before they start. The seed chooses how.
+    /// Lets observers learn through the quorum ports of others, before they start. The seed chooses
+    /// how.
     pub(crate) fn use_masters(&mut self, seed: u64) {
         let mut rng = Rng::new(seed ^ 0x0b5e_77e2);
         // With the largest number, only empty observers call a master.

@@ -33,7 +33,8 @@ pub(super) fn translate(variables: &Variables, setup: &mut Setup) -> Result<(), 
     Ok(())
 }
 
-/// Checks the variables that a start needs. A probe may lack them, because a start script can set them.
+/// Checks the variables that a start needs. A probe may lack them, because a start script can set
+/// them.
 pub(super) fn check(variables: &Variables) -> Result<(), ConfigError> {
     let ports = ["ZOOKEEPER_CLIENT_PORT", "ZOOKEEPER_SECURE_CLIENT_PORT"];
     if ports.iter().all(|name| variables.get(name).is_none()) {

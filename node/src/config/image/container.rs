@@ -39,7 +39,8 @@ pub fn read(path: &Path) -> Result<Config, ConfigError> {
     result
 }
 
-/// Refuses to make a new server from variables that are meant for another image, or that lack something.
+/// Refuses to make a new server from variables that are meant for another image, or that lack
+/// something.
 pub fn check_variables() -> Result<(), ConfigError> {
     let Some((contract, variables)) = environment()? else {
         return Ok(());
@@ -57,7 +58,8 @@ pub fn check_variables() -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Refuses to start with these folders if they are empty, and there is data where another image keeps it.
+/// Refuses to start with these folders if they are empty, and there is data where another image
+/// keeps it.
 pub fn check_data(own: [&Path; 2]) -> Result<(), ConfigError> {
     let Some((contract, _)) = environment()? else {
         return Ok(());
@@ -110,7 +112,8 @@ impl Setup {
         login.transpose().map_err(|why| wrong(None, why))
     }
 
-    /// Writes the JAAS file, and `zoo.cfg` and `myid` if they are missing. Confluent's image also replaces them.
+    /// Writes the JAAS file, and `zoo.cfg` and `myid` if they are missing. Confluent's image also
+    /// replaces them.
     pub fn write(&self) -> Result<(), StorageError> {
         for dir in [&self.conf_dir, &self.data_dir] {
             fs::create_dir_all(dir).map_err(StorageError::io("create the directory", dir))?;
@@ -125,7 +128,8 @@ impl Setup {
             private.map_err(StorageError::io("create", &path))?;
             replace_file_like(&path, &path, self.jaas.as_bytes())?;
         }
-        // Only server 1, as in Bitnami's image. One that is added later must not close a root that is in use.
+        // Only server 1, as in Bitnami's image. One that is added later must not close a root that
+        // is in use.
         if self.my_id == "1"
             && !self.owners.is_empty()
             && !exists(&self.data_dir.join(VERSION_DIR))?
@@ -148,7 +152,8 @@ impl Setup {
         Ok(())
     }
 
-    /// The file that exists from the first start until the root belongs to the [`owners`](Self::owners).
+    /// The file that exists from the first start until the root belongs to the
+    /// [`owners`](Self::owners).
     #[must_use]
     pub fn open_root_note(&self) -> PathBuf {
         self.data_dir.join("root-is-open")

@@ -1,4 +1,5 @@
-//! The options for Java. A property counts if Apache's server reads it; options for the heap, logging or agents do not.
+//! The options for Java. A property counts if Apache's server reads it; options for the heap,
+//! logging or agents do not.
 
 use super::{Contract, JAAS_FILE, Setup, Variables, wrong};
 use crate::config::ConfigError;

@@ -1,4 +1,5 @@
-//! Bitnami's variables for users and passwords. They become a JAAS file, unless the options for Java name one.
+//! Bitnami's variables for users and passwords. They become a JAAS file, unless the options for
+//! Java name one.
 
 use sasl::Password;
 
@@ -32,7 +33,8 @@ fn check_may_be_open(variables: &Variables) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Offers logins, but demands none. Bitnami's image serves clients without SASL, whatever `ALLOW_ANONYMOUS_LOGIN` says.
+/// Offers logins, but demands none. Bitnami's image serves clients without SASL, whatever
+/// `ALLOW_ANONYMOUS_LOGIN` says.
 fn clients(variables: &Variables, setup: &mut Setup) -> Result<(), ConfigError> {
     if !setup.overrides.has(JAAS_FILE) {
         setup.owners = users(variables, "ZOO_SERVER")?;

@@ -1,7 +1,8 @@
-//! The variables of the official ZooKeeper image, Bitnami's and Confluent's, as settings (docs/reference/images.md).
+//! The variables of the official ZooKeeper image, Bitnami's and Confluent's, as settings
+//! (docs/reference/images.md).
 //!
-//! [`translate`] is pure; `container` reads the environment and writes the files. Settings come in three layers, because
-//! `zoo.cfg` may be mounted, or rewritten by a reconfiguration:
+//! [`translate`] is pure; `container` reads the environment and writes the files. Settings come in
+//! three layers, because `zoo.cfg` may be mounted, or rewritten by a reconfiguration:
 //!
 //! ```text
 //! overrides   the switches for protection, and the Java properties that Apache never takes from zoo.cfg
@@ -177,6 +178,7 @@ const DEFAULTS: [(&str, &str); 4] = [
     ("autopurge.purgeInterval", "0"),
     // A container's own name may resolve only later.
     ("electionPortBindRetry", "0"),
-    // The charts' probes pass without a quorum. If a new pod had to wait for DNS, the next one would stop before it has joined.
+    // The charts' probes pass without a quorum. If a new pod had to wait for DNS, the next one
+    // would stop before it has joined.
     ("quorum.allowFrom", "0.0.0.0/0,::/0"),
 ];

@@ -1,4 +1,5 @@
-//! The variables of the official image. Their defaults are in `node/Containerfile`, because users' scripts read them, too.
+//! The variables of the official image. Their defaults are in `node/Containerfile`, because users'
+//! scripts read them, too.
 
 use super::{Setup, Variables, WHITELIST, wrong};
 use crate::config::{ConfigError, properties};
@@ -33,7 +34,8 @@ pub(super) fn translate(variables: &Variables, setup: &mut Setup) -> Result<(), 
     Ok(())
 }
 
-/// True if there are servers, but nothing gives them a port for clients. The image of 3.4 has it in `ZOO_PORT`.
+/// True if there are servers, but nothing gives them a port for clients. The image of 3.4 has it in
+/// `ZOO_PORT`.
 fn is_as_in_3_4(setup: &Setup) -> bool {
     let is_set = |key| setup.file.has(key) || setup.defaults.has(key);
     let mut servers = setup

@@ -4,8 +4,9 @@ use super::Contract::{self, Bitnami, Confluent, Official};
 use super::{Variables, wrong};
 use crate::config::ConfigError;
 
-/// Refuses the variables of another image. People often copy a stray one, so any variable of this image outweighs them.
-/// Only a list of several servers weighs more: to ignore that would start each of them alone.
+/// Refuses the variables of another image. People often copy a stray one, so any variable of this
+/// image outweighs them. Only a list of several servers weighs more: to ignore that would start
+/// each of them alone.
 pub(super) fn check(own: Contract, variables: &Variables) -> Result<(), ConfigError> {
     let has_keys = variables.get("ZOO_SERVERS").map(|it| it.contains('='));
     let list = has_keys.map(|it| (if it { Official } else { Bitnami }, "ZOO_SERVERS"));

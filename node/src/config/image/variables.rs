@@ -1,5 +1,6 @@
-//! A container's environment as a value. An empty variable counts as absent, as in the images' scripts.
-//! So does the address of a Service: for one named `zookeeper-client`, Kubernetes sets `ZOOKEEPER_CLIENT_PORT=tcp://…`.
+//! A container's environment as a value. An empty variable counts as absent, as in the images'
+//! scripts. So does the address of a Service: for one named `zookeeper-client`, Kubernetes sets
+//! `ZOOKEEPER_CLIENT_PORT=tcp://…`.
 
 use std::collections::BTreeMap;
 
@@ -21,8 +22,8 @@ impl<T: Into<String>> FromIterator<(T, T)> for Variables {
 }
 
 impl Variables {
-    /// Gives each variable `X` the content of the file that `X_FILE` names. Bitnami skips a file that it cannot read; that could
-    /// leave a server open.
+    /// Gives each variable `X` the content of the file that `X_FILE` names. Bitnami skips a file
+    /// that it cannot read; that could leave a server open.
     pub fn with_files(
         mut self,
         read: impl Fn(&str) -> Result<Vec<u8>, ConfigError>,
@@ -69,7 +70,8 @@ impl Variables {
         }
     }
 
-    /// A switch that concerns protection. Bitnami takes an unknown word for no; here it is an error.
+    /// A switch that concerns protection. Bitnami takes an unknown word for no; here it is an
+    /// error.
     pub(super) fn switch(&self, name: &str) -> Result<Option<bool>, ConfigError> {
         let unknown = |text| wrong(format!("{name} is {text:?}, but it must be yes or no"));
         self.get(name)
@@ -101,7 +103,8 @@ pub(super) fn truth(text: &str) -> Option<bool> {
     }
 }
 
-/// False for the variables of other programs, and where the name with `_FILE` has a meaning of its own.
+/// False for the variables of other programs, and where the name with `_FILE` has a meaning of its
+/// own.
 fn may_be_in_file(name: &str) -> bool {
     match name.strip_prefix("ZOO_") {
         Some("CONF" | "LOG" | "PID") => false,

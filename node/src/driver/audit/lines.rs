@@ -89,8 +89,8 @@ fn as_text(time: &str, line: &Line) -> String {
     )
 }
 
-/// A `multi` has a line for each change, or a single one unless it has succeeded. What was done is taken from the transaction, so
-/// a client cannot pass one write off as another.
+/// A `multi` has a line for each change, or a single one unless it has succeeded. What was done is
+/// taken from the transaction, so a client cannot pass one write off as another.
 fn of_write(write: &WriteRequest, txn: Option<&Txn>) -> Vec<Line> {
     let is_error = |txn: &Txn| matches!(txn, Txn::Error { .. });
     let request = Request::decode(write.op, write.body.clone()).ok();
@@ -181,8 +181,8 @@ fn node_type(create: &CreateRequest) -> Option<(&'static str, String)> {
     Some(("znode_type", name.to_owned()))
 }
 
-/// The name in an identity, without a password or its digest. Clients write `auth:user:password` and `sasl:user:password`. A comma gets
-/// a backslash, so that one name cannot pass for two.
+/// The name in an identity, without a password or its digest. Clients write `auth:user:password`
+/// and `sasl:user:password`. A comma gets a backslash, so that one name cannot pass for two.
 fn name(id: &Id) -> String {
     let name = match &*id.scheme {
         "ip" | "x509" => &id.id,

@@ -1,8 +1,9 @@
 //! The audit log: who has changed what (docs/reference/protocol.md §10.6).
 //!
-//! A write is logged by its client's server when that applies the transaction, even if the client has left by then. If the server
-//! cannot learn what became of it, the result is `unknown`. A thread of its own makes and writes the lines, so neither a long `multi`
-//! nor a slow reader holds up anything.
+//! A write is logged by its client's server when that applies the transaction, even if the client
+//! has left by then. If the server cannot learn what became of it, the result is `unknown`. A
+//! thread of its own makes and writes the lines, so neither a long `multi` nor a slow reader holds
+//! up anything.
 
 mod lines;
 mod output;
@@ -57,7 +58,8 @@ impl Audit {
         self.writer.log(Record::Server("serverStop", "invoked"), 0);
     }
 
-    /// Notes a write that the server is about to get. A `sync` has no line, but its answer must not pass for that of a write.
+    /// Notes a write that the server is about to get. A `sync` has no line, but its answer must not
+    /// pass for that of a write.
     pub(super) fn expect(&mut self, connection: ConnectionId, write: &WriteRequest) {
         if write.op != OpCode::CloseSession {
             let waiting = self.waiting.entry(write.session).or_default();
@@ -65,12 +67,14 @@ impl Audit {
         }
     }
 
-    /// Logs a write that comes after the server has closed its connection. If it waited, it could pass for one of the next connection.
+    /// Logs a write that comes after the server has closed its connection. If it waited, it could
+    /// pass for one of the next connection.
     pub(super) fn dropped(&self, write: &WriteRequest) {
         self.log_write(write.clone(), Some(Txn::Error { code: 0 }));
     }
 
-    /// Notes that a write was answered without a transaction. Unless it is a `sync`, it was refused.
+    /// Notes that a write was answered without a transaction. Unless it is a `sync`, it was
+    /// refused.
     pub(super) fn refused(&mut self, session: SessionId, connection: ConnectionId, xid: i32) {
         let is_it = |of, write: &WriteRequest| of == connection && write.xid == xid;
         if let Some(write) = self.take(session, is_it) {
@@ -94,7 +98,8 @@ impl Audit {
             write.xid == entry.header.cxid && write.op != OpCode::Sync && is_its_connection
         };
         match &entry.txn {
-            // The leader refuses all that the session's earlier connections have sent and that is not committed by now.
+            // The leader refuses all that the session's earlier connections have sent and that is
+            // not committed by now.
             _ if session_moves::is_record(entry) => {
                 for (_, write) in self.waiting.remove(&session).unwrap_or_default() {
                     self.log_write(write, None);
@@ -139,7 +144,8 @@ impl Audit {
     }
 }
 
-/// The memory of a transaction besides paths and data. Its ACLs can be far longer than in the request, because of `auth`.
+/// The memory of a transaction besides paths and data. Its ACLs can be far longer than in the
+/// request, because of `auth`.
 fn added_bytes(txn: &Txn) -> usize {
     let acl = match txn {
         Txn::Multi(all) => {

@@ -1,6 +1,8 @@
-//! The place of the audit log: standard output, or a file that others may rotate. Only the audit log's thread waits for it.
+//! The place of the audit log: standard output, or a file that others may rotate. Only the audit
+//! log's thread waits for it.
 //!
-//! The file is followed by its name, so a rotation needs no signal. Lines are appended, so it may be truncated, too.
+//! The file is followed by its name, so a rotation needs no signal. Lines are appended, so it may
+//! be truncated, too.
 
 use std::fs::{self, File, Metadata};
 use std::io;

@@ -1,4 +1,5 @@
-//! The audit log's thread, and the queue to it. What does not fit into the queue is dropped, counted, and said in the server's log.
+//! The audit log's thread, and the queue to it. What does not fit into the queue is dropped,
+//! counted, and said in the server's log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -27,7 +28,8 @@ struct Counts {
 }
 
 impl Writer {
-    /// Fails if the file cannot be opened. If that takes long, as with a named pipe that nobody reads yet, records wait for it.
+    /// Fails if the file cannot be opened. If that takes long, as with a named pipe that nobody
+    /// reads yet, records wait for it.
     pub(super) fn start(settings: &config::Audit, shared: &Arc<Shared>) -> anyhow::Result<Self> {
         let (records, received) = mpsc::channel();
         let counts = Arc::new(Counts {

@@ -17,7 +17,8 @@ pub(super) const HEADER_BYTES: usize = 8;
 const OP_AT: usize = LENGTH_BYTES + 4;
 const BODY_AT: usize = LENGTH_BYTES + HEADER_BYTES;
 
-/// Input that begins at a frame. Only a frame that [is whole](Self::is_whole) and has a header may be taken apart.
+/// Input that begins at a frame. Only a frame that [is whole](Self::is_whole) and has a header may
+/// be taken apart.
 #[derive(Clone, Copy)]
 pub(super) struct Frame<'a>(pub(super) &'a [u8]);
 
@@ -34,7 +35,8 @@ impl<'a> Frame<'a> {
         (self.announced_len()).is_some_and(|len| LENGTH_BYTES + len <= self.0.len())
     }
 
-    /// The operation, if its number has arrived and is known. The rest of the frame need not be there.
+    /// The operation, if its number has arrived and is known. The rest of the frame need not be
+    /// there.
     #[inline]
     pub(super) fn op(self) -> Option<OpCode> {
         let number = self.0.get(OP_AT..)?.first_chunk()?;
@@ -73,15 +75,18 @@ pub(super) enum Next {
     Request(Option<OpCode>),
 }
 
-/// How far a task has come with a request that it could not finish in one go. It takes no other request meanwhile.
+/// How far a task has come with a request that it could not finish in one go. It takes no other
+/// request meanwhile.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Progress {
     /// No request is begun.
     #[default]
     Fresh,
-    /// A write has found no room for the bytes that it counts for. They are kept to save decoding it for each retry.
+    /// A write has found no room for the bytes that it counts for. They are kept to save decoding
+    /// it for each retry.
     WaitsForRoom { bytes: usize },
-    /// A write cannot be decoded, and has left the input. Its answer comes after those of earlier writes.
+    /// A write cannot be decoded, and has left the input. Its answer comes after those of earlier
+    /// writes.
     Unreadable { xid: i32 },
     /// A large `setWatches` is carried out in parts.
     InParts { done: usize },

@@ -1,4 +1,5 @@
-//! A client proves who it is: by a certificate when it connects, or by SASL later (docs/reference/protocol.md §10.2, docs/reference/protocol.md §10.5).
+//! A client proves who it is: by a certificate when it connects, or by SASL later
+//! (docs/reference/protocol.md §10.2, docs/reference/protocol.md §10.5).
 
 use std::io::{self, ErrorKind};
 use std::sync::LazyLock;
@@ -19,11 +20,13 @@ use crate::net::request::add_identities;
 /// The threads for the exchanges of all clients.
 static STEPS: LazyLock<Steps> = LazyLock::new(|| Steps::new(2));
 
-/// A SASL exchange in progress. The lock is never taken; it only lets threads share a reference to the task.
+/// A SASL exchange in progress. The lock is never taken; it only lets threads share a reference to
+/// the task.
 pub(super) type Login = Box<parking_lot::Mutex<Box<dyn Exchange>>>;
 
 impl Task {
-    /// Does a TLS handshake, if the port and the client's first byte ask for one. Returns false if the client is refused.
+    /// Does a TLS handshake, if the port and the client's first byte ask for one. Returns false if
+    /// the client is refused.
     pub(super) async fn secure(&mut self, accepts: Accepts) -> bool {
         let shared = self.shared.clone();
         shared

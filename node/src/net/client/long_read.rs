@@ -1,7 +1,8 @@
 //! Answers a read in pieces, and lets others go on in between.
 //!
-//! The connection sends nothing meanwhile. So the reply can take its place in the outbox afterwards: behind the events for changes
-//! that it shows, and before those for later ones. Connections take turns, so that their unfinished replies do not fill the memory.
+//! The connection sends nothing meanwhile. So the reply can take its place in the outbox
+//! afterwards: behind the events for changes that it shows, and before those for later ones.
+//! Connections take turns, so that their unfinished replies do not fill the memory.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering;
@@ -21,12 +22,13 @@ use crate::metrics::tally::Reads;
 use crate::net::request::{path_of, refuse_large_reply, report_refusal};
 use crate::threads;
 
-/// How often a reply waits in vain for other clients to read theirs. Then it goes on, and the limit closes those that hold the most.
+/// How often a reply waits in vain for other clients to read theirs. Then it goes on, and the limit
+/// closes those that hold the most.
 const FUTILE_WAITS: usize = 5;
 
 impl Task {
-    /// Answers the read in the next whole frame, or leaves it there if the server may not answer now. `None` if the connection
-    /// must end.
+    /// Answers the read in the next whole frame, or leaves it there if the server may not answer
+    /// now. `None` if the connection must end.
     pub(super) async fn long_read(&mut self) -> Option<()> {
         let (shared, asked) = (self.shared.clone(), Instant::now());
         let _only = self.in_line(pin!(shared.long_reads.lock())).await?;
@@ -70,7 +72,8 @@ impl Task {
         Some(())
     }
 
-    /// Also takes out the frames that come before the reply. `None` if the server may not answer now.
+    /// Also takes out the frames that come before the reply. `None` if the server may not answer
+    /// now.
     fn begin(&self, xid: i32, request: &Request) -> Option<(Vec<BytesMut>, LongRead)> {
         let (shared, connection) = (&self.shared, &self.connection);
         let ids = connection.ids.lock().clone();

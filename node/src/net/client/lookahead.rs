@@ -6,9 +6,10 @@
 //!       queued      stay in the input
 //! ```
 //!
-//! All five reads must wait for W1. The first three are queued behind it, so that W2 can share its flush and its round trip. The
-//! driver [answers them](crate::net::pipelined) between the two writes. The last two hold nothing back. If no write follows in
-//! time, this task answers them itself, as fast as the client takes the replies.
+//! All five reads must wait for W1. The first three are queued behind it, so that W2 can share its
+//! flush and its round trip. The driver [answers them](crate::net::pipelined) between the two
+//! writes. The last two hold nothing back. If no write follows in time, this task answers them
+//! itself, as fast as the client takes the replies.
 
 use node_core::limits;
 use node_core::proto::client::OpCode;
@@ -21,7 +22,8 @@ use crate::clients::unanswered::Unanswered;
 use crate::net::request::caller;
 
 impl Task {
-    /// Queues the request in the next whole frame behind the last unanswered write, and returns its cost. Otherwise returns what to wait for.
+    /// Queues the request in the next whole frame behind the last unanswered write, and returns its
+    /// cost. Otherwise returns what to wait for.
     pub(super) fn queue_read(
         &mut self,
         op: Option<OpCode>,
@@ -52,7 +54,8 @@ impl Task {
         Ok(cost)
     }
 
-    /// True if a write has begun to arrive. Each frame is passed only once, however often this is asked.
+    /// True if a write has begun to arrive. Each frame is passed only once, however often this is
+    /// asked.
     fn sees_write(&mut self) -> bool {
         loop {
             let rest = &self.input[self.without_write..];
@@ -66,7 +69,8 @@ impl Task {
         }
     }
 
-    /// The replies will count as the clients' memory. They get half of what is free, so that they cost nobody the connection.
+    /// The replies will count as the clients' memory. They get half of what is free, so that they
+    /// cost nobody the connection.
     fn room_for_reads(&self) -> usize {
         let memory = &self.shared.memory;
         let free = memory.limit().saturating_sub(memory.held());

@@ -1,8 +1,8 @@
 //! The client port: one task for each connection.
 //!
-//! A task answers reads itself from the shared replica, many under one lock, and hands writes to the driver. Both put
-//! their answers into the connection's outbox under the replica's lock, and the driver its watch events, too. So the
-//! outbox holds everything in the order of the history.
+//! A task answers reads itself from the shared replica, many under one lock, and hands writes to
+//! the driver. Both put their answers into the connection's outbox under the replica's lock, and
+//! the driver its watch events, too. So the outbox holds everything in the order of the history.
 
 mod frame;
 mod identity;
@@ -51,8 +51,8 @@ use node_core::limits::{self, Limit};
 /// Maximum number of watches of ended connections that are removed under one lock.
 const WATCHES_AT_ONCE: usize = 4_000;
 
-/// How often a socket is read while its client waits for answers. Only pings are of use then, and each look costs as much as one
-/// that brings requests.
+/// How often a socket is read while its client waits for answers. Only pings are of use then, and
+/// each look costs as much as one that brings requests.
 const LISTEN_PAUSE: Duration = Duration::from_millis(100);
 
 /// How long a write that found no room waits before it tries again.
@@ -68,8 +68,8 @@ fn after(pause: Duration) -> tokio::time::Instant {
     tokio::time::Instant::now() + pause
 }
 
-/// How often a task in a line looks for a sign of life. If tens of thousands did that every [`LISTEN_PAUSE`], it would take all of
-/// the thread's time, and the line would stand still.
+/// How often a task in a line looks for a sign of life. If tens of thousands did that every
+/// [`LISTEN_PAUSE`], it would take all of the thread's time, and the line would stand still.
 fn pause_in_line(session_timeout_ms: i32) -> Duration {
     Duration::from_millis(session_timeout_ms.max(0) as u64 / 8).max(LISTEN_PAUSE)
 }
@@ -102,7 +102,8 @@ pub async fn listen(
             shared.metrics.counted.rejected.add(1);
             continue;
         };
-        // Otherwise small answers would wait for acknowledgements. A socket that refuses this is about to close.
+        // Otherwise small answers would wait for acknowledgements. A socket that refuses this is
+        // about to close.
         let _ = stream.set_nodelay(true);
         shared.metrics.connections.fetch_add(1, Ordering::Relaxed);
         let mut connection = Connection::new(numbers.next(), peer);
@@ -133,8 +134,9 @@ pub async fn listen(
     }
 }
 
-/// Removes the watches of connections that have `ended`. It does so in parts, because the driver needs the table for each change,
-/// and in the low-priority queue, because thousands of connections can end at once.
+/// Removes the watches of connections that have `ended`. It does so in parts, because the driver
+/// needs the table for each change, and in the low-priority queue, because thousands of connections
+/// can end at once.
 async fn forget_watches(shared: Arc<Shared>, ended: Arc<Notify>) {
     loop {
         ended.notified().await;
@@ -170,7 +172,8 @@ struct Task {
     input: BytesMut,
     /// The whole frames at the start of `input` that are known to be no writes, in bytes.
     without_write: usize,
-    /// The greatest capacity of `input` since it was last shrunk. Taking a frame lowers its capacity, but frees nothing.
+    /// The greatest capacity of `input` since it was last shrunk. Taking a frame lowers its
+    /// capacity, but frees nothing.
     input_capacity: usize,
     /// The size of the next buffer for input. It starts small, and follows what the client sends.
     read_bytes: usize,
@@ -179,7 +182,8 @@ struct Task {
     has_left: bool,
     /// True if the connection is in the queue of those that wait for room for a write.
     is_queued: bool,
-    /// True if its last costly request did take long. Then the next one waits in the low-priority queue, even if there is time for it.
+    /// True if its last costly request did take long. Then the next one waits in the low-priority
+    /// queue, even if there is time for it.
     was_slow: bool,
     progress: Progress,
     /// Bytes that were in the socket when the server last looked without reading them.
@@ -258,9 +262,11 @@ impl Task {
     async fn run(&mut self, accepts: Accepts, ended: &Notify) {
         let is_admitted = accepts == Accepts::Plain || Box::pin(self.secure(accepts)).await;
         let mut slice = TimeSlice::new(TIME_SLICE);
-        // Its locks are held while the task changes. A clone for each batch would write to a count that all threads share.
+        // Its locks are held while the task changes. A clone for each batch would write to a count
+        // that all threads share.
         let shared = self.shared.clone();
-        // Boxed, because the work takes twice the memory of all the rest, and most connections are idle.
+        // Boxed, because the work takes twice the memory of all the rest, and most connections are
+        // idle.
         while is_admitted && Box::pin(self.work(&shared, &mut slice)).await == Worked::Idle {
             self.idle(&mut slice).await;
         }
@@ -345,7 +351,8 @@ impl Task {
         Worked::Idle
     }
 
-    /// Waits for a request or an event. Small buffers are cheap to get again, and are all that a client with only pings has.
+    /// Waits for a request or an event. Small buffers are cheap to get again, and are all that a
+    /// client with only pings has.
     async fn idle(&mut self, slice: &mut TimeSlice) {
         if self.input.is_empty() && self.input_capacity <= FIRST_READ_BYTES {
             self.input = BytesMut::new();
@@ -353,7 +360,8 @@ impl Task {
         self.connection.outbox.lock().drop_buffer(FIRST_READ_BYTES);
         let ready = {
             let mut changed = pin!(self.connection.changed.notified());
-            // The socket comes first. Otherwise a client that gets events all the time would not be heard.
+            // The socket comes first. Otherwise a client that gets events all the time would not be
+            // heard.
             let woken = poll_fn(|cx| match self.socket.poll_read_ready(cx) {
                 Poll::Ready(ready) => Poll::Ready(Some(ready.is_ok())),
                 Poll::Pending => changed.as_mut().poll(cx).map(|()| None),
@@ -412,7 +420,8 @@ impl Task {
         }
     }
 
-    /// Replaces a large buffer that is mostly empty, because only its content counts towards the memory of clients.
+    /// Replaces a large buffer that is mostly empty, because only its content counts towards the
+    /// memory of clients.
     fn shrink_input(&mut self) {
         if self.input_capacity > 2 * (self.input.len() + limits::UNCOUNTED_BYTES) {
             self.input = BytesMut::from(&self.input[..]);
@@ -420,7 +429,8 @@ impl Task {
         }
     }
 
-    /// Counts the memory for answers, requests and identities. Returns false if the connection was closed for holding the most.
+    /// Counts the memory for answers, requests and identities. Returns false if the connection was
+    /// closed for holding the most.
     fn may_hold(&self, waiting: usize, unsent: &Unsent) -> bool {
         self.shared
             .count_memory(&self.connection, Part::Outbox, waiting);
@@ -428,8 +438,9 @@ impl Task {
         !self.connection.held.is_given_up()
     }
 
-    /// Counts input that has just been read, because a large request may wait in line for seconds. The first bytes may be a
-    /// four-letter word with anything behind it. That is dropped at once, and must not cost a session its connection.
+    /// Counts input that has just been read, because a large request may wait in line for seconds.
+    /// The first bytes may be a four-letter word with anything behind it. That is dropped at once,
+    /// and must not cost a session its connection.
     fn count_large_input(&self, unsent: &Unsent) {
         if self.input.len() >= limits::UNCOUNTED_BYTES && self.state != State::New {
             self.count_buffers(unsent);
@@ -446,7 +457,8 @@ impl Task {
             .count_memory(&self.connection, Part::Buffers, buffers);
     }
 
-    /// Tries to move a connection from above the limits to a place within them. Returns true if it succeeded.
+    /// Tries to move a connection from above the limits to a place within them. Returns true if it
+    /// succeeded.
     fn settles(&mut self) -> bool {
         if self.state == State::New {
             self.shared.metrics.counted.sessionless.add(1);
@@ -467,8 +479,9 @@ impl Task {
             && !self.connection.ids.lock().iter().any(is_super)
     }
 
-    /// Counts what has arrived since the last call as a sign of life. The client may send pings behind requests that
-    /// are not read yet. Requests that wait for the server count, too, because they may leave no room for a ping.
+    /// Counts what has arrived since the last call as a sign of life. The client may send pings
+    /// behind requests that are not read yet. Requests that wait for the server count, too, because
+    /// they may leave no room for a ping.
     fn notice_unread(&mut self, pause: Pause) {
         let unread = self.socket.unread();
         let has_grown = unread > std::mem::replace(&mut self.unread, unread);
@@ -489,7 +502,8 @@ impl Task {
         true
     }
 
-    /// Reads a socket that is ready. Decrypting is work, even if the records carry no request, so it counts towards the round.
+    /// Reads a socket that is ready. Decrypting is work, even if the records carry no request, so
+    /// it counts towards the round.
     async fn listen(&mut self, is_open: bool) {
         if self.socket.is_tls() {
             Box::pin(threads::join_round()).await;

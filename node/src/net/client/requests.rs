@@ -90,7 +90,8 @@ impl Task {
             true => SHORT_CONF.into(),
             false => argument.to_vec(),
         };
-        // Whatever follows the word would count as the clients' memory while the caller waits for its turn.
+        // Whatever follows the word would count as the clients' memory while the caller waits for
+        // its turn.
         self.input = BytesMut::new();
         self.shared
             .word_callers
@@ -116,7 +117,8 @@ impl Task {
         if !self.frame().is_whole() {
             return Pause::Input;
         }
-        // An answer to a client that has left would take its session from where it is connected by now.
+        // An answer to a client that has left would take its session from where it is connected by
+        // now.
         if self.socket.is_closed() {
             return self.end();
         }
@@ -141,7 +143,8 @@ impl Task {
                     .connections
                     .lock()
                     .insert(self.connection.id, self.connection.clone());
-                // Checked only here, so that a server that stops either finds this connection or refuses it.
+                // Checked only here, so that a server that stops either finds this connection or
+                // refuses it.
                 if self.shared.status.lock().stage == Stage::Leaving {
                     return self.end();
                 }
@@ -202,7 +205,8 @@ impl Task {
         self.without_write = self.without_write.saturating_sub(LENGTH_BYTES + len);
     }
 
-    /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the driver.
+    /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the
+    /// driver.
     fn take_batch(&mut self, shared: &Shared, began: Instant, is_first: bool) -> Result<Batch, ()> {
         let (mut taken, waited) = (Taken::default(), self.input.len());
         let outcome = self.batch(shared, &mut taken, began, is_first);
@@ -234,7 +238,8 @@ impl Task {
         outcome
     }
 
-    /// Answers reads and collects writes until it must wait. Yields after each batch, so that others get a turn.
+    /// Answers reads and collects writes until it must wait. Yields after each batch, so that
+    /// others get a turn.
     async fn requests(&mut self, shared: &Shared) -> Pause {
         let mut low_priority = None;
         loop {
@@ -306,8 +311,9 @@ impl Task {
         Pause::Sending
     }
 
-    /// Waits in a line. The client's pings are not read meanwhile, so whatever it has sent counts as a sign of life.
-    /// `None` if the connection was closed for its memory, which must then be freed at once.
+    /// Waits in a line. The client's pings are not read meanwhile, so whatever it has sent counts
+    /// as a sign of life. `None` if the connection was closed for its memory, which must then be
+    /// freed at once.
     pub(super) async fn in_line<T>(
         &self,
         mut line: Pin<&mut impl Future<Output = T>>,
@@ -326,8 +332,9 @@ impl Task {
         None
     }
 
-    /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
-    /// the task is first in the low-priority queue, or if there is time for it and its last one was quick.
+    /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them
+    /// may be costly if the task is first in the low-priority queue, or if there is time for it and
+    /// its last one was quick.
     fn batch(
         &mut self,
         shared: &Shared,
@@ -339,7 +346,8 @@ impl Task {
         let ids = connection.ids.lock().clone();
         let may_ask = shared.config.access.is_enough(&ids);
         let replica = shared.replica.read();
-        // Without a leader, only pings are answered. The driver changes this under the replica's lock.
+        // Without a leader, only pings are answered. The driver changes this under the replica's
+        // lock.
         let (serving, mut outbox) = (shared.is_serving(), connection.outbox.lock());
         taken.zxid = replica.last_zxid();
         for n in while_in_time(began) {
@@ -404,7 +412,8 @@ impl Task {
         Ok(Batch::More)
     }
 
-    /// Prefetches for the next reads, if the requests that a batch has `taken` have used up the last prefetch.
+    /// Prefetches for the next reads, if the requests that a batch has `taken` have used up the
+    /// last prefetch.
     fn read_ahead(&self, taken: usize, replica: &Replica) {
         if taken.is_multiple_of(READ_AHEAD) {
             let paths = ahead::paths_of_reads(&self.input, READ_AHEAD);
@@ -480,7 +489,8 @@ impl Task {
         }
     }
 
-    /// Answers the write that could not be decoded, if there is one. Returns false if it is not its turn yet.
+    /// Answers the write that could not be decoded, if there is one. Returns false if it is not its
+    /// turn yet.
     #[inline]
     fn answer_unreadable(&mut self, serving: bool, replica: &Replica, outbox: &mut Outbox) -> bool {
         let Progress::Unreadable { xid } = self.progress else {
@@ -497,7 +507,8 @@ impl Task {
         true
     }
 
-    /// Looks at the next frame. A wrong length shows before the rest has arrived, so that no client makes the server keep it.
+    /// Looks at the next frame. A wrong length shows before the rest has arrived, so that no client
+    /// makes the server keep it.
     fn next(&self) -> Next {
         let frame = self.frame();
         let Some(len) = frame.announced_len() else {
@@ -518,7 +529,8 @@ impl Task {
         Next::Request(op.filter(is_known))
     }
 
-    /// Takes the write in the next whole frame, unless there is no room for it. The leader gets none that cannot be decoded.
+    /// Takes the write in the next whole frame, unless there is no room for it. The leader gets
+    /// none that cannot be decoded.
     fn take_write(
         &mut self,
         mut request: OneRequest<'_>,
@@ -546,8 +558,8 @@ impl Task {
         true
     }
 
-    /// True if a write that counts for these `bytes` may be processed now. A small first write has room of its own, so it
-    /// need not wait for its turn.
+    /// True if a write that counts for these `bytes` may be processed now. A small first write has
+    /// room of its own, so it need not wait for its turn.
     fn admit(&mut self, bytes: usize, outbox: &Outbox) -> bool {
         let is_first = outbox.unanswered.is_empty();
         let is_next = self.shared.write_queue.is_next(self.connection.id);
@@ -577,8 +589,9 @@ fn is_list(op: OpCode) -> bool {
     )
 }
 
-/// The end of a batch that has `taken` some requests, and whose next one must wait in the low-priority queue. The answers of the batch do not
-/// wait there. Events do, because there may always be another.
+/// The end of a batch that has `taken` some requests, and whose next one must wait in the
+/// low-priority queue. The answers of the batch do not wait there. Events do, because there may
+/// always be another.
 fn before_low_priority(taken: usize, outbox: &Outbox) -> Batch {
     match taken > 0 && !outbox.is_empty() {
         true => Batch::Paused(Pause::Sending),

@@ -1,7 +1,9 @@
-//! Splits a large `setWatches`, so that others are served in between. Java's client does the same before it sends one.
+//! Splits a large `setWatches`, so that others are served in between. Java's client does the same
+//! before it sends one.
 //!
-//! Watches that are out of a client's reach are held back until it logs in. Then they are set, and it gets the events that it has missed.
-//! Those that only an ACL silences wait in the table of watches, and are checked again at the same moment.
+//! Watches that are out of a client's reach are held back until it logs in. Then they are set, and
+//! it gets the events that it has missed. Those that only an ACL silences wait in the table of
+//! watches, and are checked again at the same moment.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -16,14 +18,17 @@ use super::Task;
 use crate::net::request::OneRequest;
 use crate::threads;
 
-/// The watches that a connection has asked for, and may not have with the identities that it had then.
+/// The watches that a connection has asked for, and may not have with the identities that it had
+/// then.
 #[derive(Default)]
 pub(super) struct HeldBack {
-    /// Frames of `setWatches2`, each with the number of those identities. A connection never loses one.
+    /// Frames of `setWatches2`, each with the number of those identities. A connection never loses
+    /// one.
     frames: VecDeque<(usize, Bytes)>,
     /// The memory that they take.
     pub(super) bytes: usize,
-    /// The number of identities when the table was last told of a login. `None` until the client restores watches.
+    /// The number of identities when the table was last told of a login. `None` until the client
+    /// restores watches.
     known_ids: Option<usize>,
     /// True if the table may have silenced watches that are due for a check.
     may_be_due: bool,
@@ -103,7 +108,8 @@ pub(super) fn last_part(frame: &[u8]) -> usize {
     frame.len() / LARGE_REQUEST_BYTES
 }
 
-/// A frame with only the paths that begin in this part of the whole one. `None` if the frame is not a large, valid `setWatches`.
+/// A frame with only the paths that begin in this part of the whole one. `None` if the frame is not
+/// a large, valid `setWatches`.
 pub(super) fn part(op: OpCode, frame: &[u8], part: usize) -> Option<Bytes> {
     let lists = match op {
         _ if last_part(frame) == 0 => return None,

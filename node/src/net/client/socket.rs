@@ -1,7 +1,8 @@
-//! A client's socket, with or without TLS. The task sees plain bytes, and waits for the socket itself in both cases.
+//! A client's socket, with or without TLS. The task sees plain bytes, and waits for the socket
+//! itself in both cases.
 //!
-//! So TLS must hide nothing from the task. All that has arrived is decrypted at once, and bytes count as sent only when the
-//! socket has taken their whole record.
+//! So TLS must hide nothing from the task. All that has arrived is decrypted at once, and bytes
+//! count as sent only when the socket has taken their whole record.
 
 use std::io::{self, BufRead, ErrorKind, IoSlice, Write};
 use std::mem::MaybeUninit;
@@ -30,8 +31,9 @@ use crate::threads;
 static HANDSHAKES: LazyLock<Handshakes> =
     LazyLock::new(|| Handshakes::new(threads::processors() - 1));
 
-/// A socket takes no more answers while it has this much that it cannot send. The kernel would keep 4 MiB for each client that reads
-/// nothing, and a container pays for that. In the outbox they are counted. What is on its way does not count, so no link is slowed down.
+/// A socket takes no more answers while it has this much that it cannot send. The kernel would keep
+/// 4 MiB for each client that reads nothing, and a container pays for that. In the outbox they are
+/// counted. What is on its way does not count, so no link is slowed down.
 #[cfg(target_os = "linux")]
 const UNSENT_BYTES: u32 = 64 * 1024;
 
@@ -45,7 +47,8 @@ struct Tls {
     connection: ServerConnection,
     /// The plain bytes that are encrypted, but not yet taken by the socket.
     sealed: usize,
-    /// True if the last write took only a part of its bytes, so that the next may begin within a frame.
+    /// True if the last write took only a part of its bytes, so that the next may begin within a
+    /// frame.
     has_rest: bool,
     /// The bytes that have arrived since the last one that carried data.
     undigested: usize,
@@ -62,7 +65,8 @@ impl Socket {
         self.tls.is_some()
     }
 
-    /// Does a TLS handshake, and returns the client's certificate. Data that arrives with its end is appended to `input`.
+    /// Does a TLS handshake, and returns the client's certificate. Data that arrives with its end
+    /// is appended to `input`.
     pub(super) async fn handshake(
         &mut self,
         config: Arc<ServerConfig>,
@@ -124,10 +128,11 @@ impl Socket {
         }
     }
 
-    /// Appends what has arrived, and returns the number of bytes that the socket had for that. `None` if the client has left.
+    /// Appends what has arrived, and returns the number of bytes that the socket had for that.
+    /// `None` if the client has left.
     ///
-    /// `poll` notices by a short read that the socket is empty. After `try_read`, the task would be woken once more for each
-    /// request, only to find that out.
+    /// `poll` notices by a short read that the socket is empty. After `try_read`, the task would be
+    /// woken once more for each request, only to find that out.
     pub(super) fn receive(&mut self, input: &mut BytesMut) -> Option<usize> {
         if let Some(tls) = &mut self.tls {
             return tls.receive(&mut self.stream, input).ok();
@@ -138,7 +143,8 @@ impl Socket {
         }
     }
 
-    /// Writes the start of two parts if there is any room. After `WouldBlock`, the next call must begin with the same bytes.
+    /// Writes the start of two parts if there is any room. After `WouldBlock`, the next call must
+    /// begin with the same bytes.
     pub(super) fn write(&mut self, parts @ [first, second]: [&[u8]; 2]) -> io::Result<usize> {
         let Some(tls) = &mut self.tls else {
             return match second.is_empty() {
@@ -164,8 +170,8 @@ impl Socket {
         matches!(peeked, Ok((0, _))) || self.tls.as_ref().is_some_and(|tls| tls.has_ended)
     }
 
-    /// Waits until the last answers have arrived. If the client sent something to a closed socket, or if that had anything unread,
-    /// the system would drop what is still on its way.
+    /// Waits until the last answers have arrived. If the client sent something to a closed socket,
+    /// or if that had anything unread, the system would drop what is still on its way.
     pub(super) async fn linger(&mut self) {
         if let Some(mut tls) = self.tls.take() {
             tls.connection.send_close_notify();
@@ -183,8 +189,9 @@ impl Socket {
         }
     }
 
-    /// Tells the client that nothing more comes, and waits until it has left or is silent. A request to a closed socket would make
-    /// the client's next one fail, maybe before it has read the answers that have arrived.
+    /// Tells the client that nothing more comes, and waits until it has left or is silent. A
+    /// request to a closed socket would make the client's next one fail, maybe before it has read
+    /// the answers that have arrived.
     pub(super) async fn see_off(&mut self) {
         let (until, mut input) = (after(LINGER), [0; 4096]);
         let mut goes_on = self.stream.shutdown().await.is_ok();
@@ -211,8 +218,9 @@ impl Socket {
 }
 
 impl Tls {
-    /// Encrypts as much as there is room for. The last byte of several frames gets a record of its own: kazoo reads one frame each
-    /// time that its socket is readable, and would leave the others in its TLS library until the next ping.
+    /// Encrypts as much as there is room for. The last byte of several frames gets a record of its
+    /// own: kazoo reads one frame each time that its socket is readable, and would leave the others
+    /// in its TLS library until the next ping.
     fn seal(&mut self, bytes: &[u8]) -> io::Result<()> {
         let apart = usize::from(self.has_rest || has_several_frames(bytes));
         let (most, last) = bytes.split_at(bytes.len().saturating_sub(apart));
@@ -224,7 +232,8 @@ impl Tls {
         Ok(())
     }
 
-    /// Reads the socket once. If the end of the connection comes with data, only the next call reports it.
+    /// Reads the socket once. If the end of the connection comes with data, only the next call
+    /// reports it.
     fn receive(&mut self, stream: &mut TcpStream, input: &mut BytesMut) -> io::Result<usize> {
         if self.has_ended {
             return Err(ErrorKind::UnexpectedEof.into());
@@ -282,7 +291,8 @@ impl Tls {
     }
 }
 
-/// Applies the settings of a client port. Its connections inherit the keepalive, and the limit on unsent bytes.
+/// Applies the settings of a client port. Its connections inherit the keepalive, and the limit on
+/// unsent bytes.
 pub(super) fn configure(listener: &TcpListener, settings: &Sessions) {
     #[cfg(target_os = "linux")]
     if let Err(error) = socket2::SockRef::from(listener).set_tcp_notsent_lowat(UNSENT_BYTES) {
@@ -305,8 +315,8 @@ fn has_hung_up(stream: &TcpStream) -> bool {
     matches!(poll(&mut sockets, Some(&Timespec::default())), Ok(1))
 }
 
-/// Writes if there is any room. Once the socket was full, `try_write` refuses until a third of it is free. A slow client needs more
-/// than its session timeout for that.
+/// Writes if there is any room. Once the socket was full, `try_write` refuses until a third of it
+/// is free. A slow client needs more than its session timeout for that.
 struct Eager<'a>(&'a TcpStream);
 
 impl Write for Eager<'_> {
@@ -337,7 +347,8 @@ impl Write for Eager<'_> {
     }
 }
 
-/// True if more follows the first frame. The answer to a four-letter word reads as the start of a huge one.
+/// True if more follows the first frame. The answer to a four-letter word reads as the start of a
+/// huge one.
 fn has_several_frames(bytes: &[u8]) -> bool {
     let first = bytes.split_first_chunk();
     first.is_some_and(|(len, rest)| (u32::from_be_bytes(*len) as usize) < rest.len())

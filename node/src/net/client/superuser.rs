@@ -1,5 +1,5 @@
-//! The requests that only the superuser may send. They reach every node, whatever its ACL, and the log also has deleted data. So
-//! neither `skipACL` nor the ACL of the root opens them.
+//! The requests that only the superuser may send. They reach every node, whatever its ACL, and the
+//! log also has deleted data. So neither `skipACL` nor the ACL of the root opens them.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,7 +23,8 @@ pub(super) fn may_send(op: OpCode, ids: &[Id]) -> bool {
     op.is_client_request() || op.is_for_superuser() && ids.iter().any(|id| id.scheme == acl::SUPER)
 }
 
-/// Answers such a read, or refuses any such request from another client. The superuser's writes go to the driver instead.
+/// Answers such a read, or refuses any such request from another client. The superuser's writes go
+/// to the driver instead.
 pub(super) async fn answer(
     (shared, report): (&Arc<Shared>, &Report),
     connection: &Connection,

@@ -1,4 +1,5 @@
-//! Answers `Top`. Each connection and session knows how much it holds, so no watch and no node is visited.
+//! Answers `Top`. Each connection and session knows how much it holds, so no watch and no node is
+//! visited.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

@@ -21,7 +21,8 @@ pub(super) struct Facts<'a> {
     pub(super) is_look_due: bool,
 }
 
-/// The events to wait for. A change of the outbox always counts, and so does the end of the [`Pause`].
+/// The events to wait for. A change of the outbox always counts, and so does the end of the
+/// [`Pause`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Wait {
     pub(super) writable: bool,
@@ -33,11 +34,13 @@ pub(super) struct Wait {
 }
 
 impl Facts<'_> {
-    /// `None` if the connection is idle: it waits only for the client or for the outbox, and no time limit runs.
+    /// `None` if the connection is idle: it waits only for the client or for the outbox, and no
+    /// time limit runs.
     #[inline]
     pub(super) fn wait(&self) -> Option<Wait> {
         let timeout = match self.output {
-            // A client that sends nothing more may be gone, so answers that are still to come have a limited time.
+            // A client that sends nothing more may be gone, so answers that are still to come have
+            // a limited time.
             Output::Done | Output::Owed if self.has_left => Timeout::NewLinger,
             Output::Closing if self.was_closing => Timeout::Linger,
             Output::Closing => Timeout::NewLinger,
@@ -66,7 +69,8 @@ impl Facts<'_> {
         })
     }
 
-    /// Decides if the socket is read although the client waits for answers or has yet to read them: it may still send pings.
+    /// Decides if the socket is read although the client waits for answers or has yet to read them:
+    /// it may still send pings.
     fn while_client_waits(&self) -> (bool, Pings) {
         let pings = match self.is_look_due {
             true => Pings::Due,
@@ -74,8 +78,8 @@ impl Facts<'_> {
         };
         match self.input.len() {
             _ if self.state == State::Ended || self.has_left => (false, pings),
-            // A request that has begun to arrive is read to its end. Many clients read nothing while they write one: such a
-            // client and this server would wait for each other.
+            // A request that has begun to arrive is read to its end. Many clients read nothing
+            // while they write one: such a client and this server would wait for each other.
             has if has < self.requests_end() => (true, pings),
             ..SOCKET_READ_BYTES => (self.is_look_due || self.state == State::Connecting, pings),
             _ if self.is_look_due => (false, Pings::Unread),
@@ -113,7 +117,8 @@ pub(super) enum Pause {
     Input,
     /// The next request waits for the driver's answer, or for the server to have a leader.
     Outbox,
-    /// The next request waits for the driver's answer, too, unless a write arrives that it would hold back.
+    /// The next request waits for the driver's answer, too, unless a write arrives that it would
+    /// hold back.
     Lookahead,
     /// The next request is a write, and too much is waiting for commits already.
     Room,

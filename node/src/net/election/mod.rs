@@ -1,13 +1,13 @@
 //! The election port: one connection for each pair of servers (docs/reference/protocol.md §3.1).
 //!
-//! One task owns all connections. The server with the greater id dials. If a server with a smaller id calls, this
-//! server hangs up and calls back. Only the newest message for each peer matters, so a notification replaces one that
-//! still waits. Without a connection nothing waits: the core sends its vote when a connection comes up, and an older
-//! message would describe the past. If it said that this server had no history, for example, an emptied peer would
-//! take that for news.
+//! One task owns all connections. The server with the greater id dials. If a server with a smaller
+//! id calls, this server hangs up and calls back. Only the newest message for each peer matters, so
+//! a notification replaces one that still waits. Without a connection nothing waits: the core sends
+//! its vote when a connection comes up, and an older message would describe the past. If it said
+//! that this server had no history, for example, an emptied peer would take that for news.
 //!
-//! With TLS, a server that has no connection to a peer also calls it where it was last seen: at the address from which it has
-//! called, or at the one that a third server [tells](super::sightings).
+//! With TLS, a server that has no connection to a peer also calls it where it was last seen: at the
+//! address from which it has called, or at the one that a third server [tells](super::sightings).
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -45,7 +45,8 @@ type Addresses = Vec<(String, u16)>;
 /// A command for the owner of the election port.
 #[derive(Debug)]
 pub enum ElectionCommand {
-    /// Sends a notification, in place of one that still waits. Without a connection, only opens one.
+    /// Sends a notification, in place of one that still waits. Without a connection, only opens
+    /// one.
     Send(ServerId, Notification),
     /// Sends a probe, if there is a connection.
     Probe(ServerId),
@@ -62,7 +63,8 @@ enum Event {
     Probed(ServerId),
 }
 
-/// Calls a server at one of its addresses with an introduction. Returns the connection, and what has arrived on it.
+/// Calls a server at one of its addresses with an introduction. Returns the connection, and what
+/// has arrived on it.
 type Dial = Box<dyn Fn(Addresses, Bytes) -> Pin<Box<dyn Future<Output = Dialled> + Send>> + Send>;
 
 type Dialled = std::io::Result<(Wire, BytesMut)>;
@@ -210,17 +212,19 @@ impl ElectionPort {
         self.voters.contains(&self.my_id)
     }
 
-    /// On a voter: the number of other voters without a connection. An observer connects only when it looks for a leader.
+    /// On a voter: the number of other voters without a connection. An observer connects only when
+    /// it looks for a leader.
     fn unreached(&self) -> Option<usize> {
         let peers = self.voters.iter().filter(|id| **id != self.my_id);
         let unreached = peers.filter(|id| self.peers[id].connection.is_none());
         self.votes().then(|| unreached.count())
     }
 
-    /// Connects to the voters in advance, because a server votes only for servers that it can reach.
+    /// Connects to the voters in advance, because a server votes only for servers that it can
+    /// reach.
     ///
-    /// One with a greater id is called again if it has not called back. Only this server's call may tell it where to, and the next
-    /// vote can be a minute away.
+    /// One with a greater id is called again if it has not called back. Only this server's call may
+    /// tell it where to, and the next vote can be a minute away.
     fn call_all(&mut self, now: Instant) {
         let pause = Duration::from_millis(limits::ELECTION_CALL_BACK_MS);
         for id in self.voters.clone() {
@@ -278,7 +282,8 @@ impl ElectionPort {
         }));
     }
 
-    /// Calls the servers that another one has seen, unless this one has an address to try. Observers do not call each other.
+    /// Calls the servers that another one has seen, unless this one has an address to try.
+    /// Observers do not call each other.
     fn told(&mut self, sightings: Vec<Sighting>) {
         for (id, address) in sightings {
             let is_lost = |peer: &Peer| peer.connection.is_none() && peer.sighting.is_none();
@@ -290,7 +295,8 @@ impl ElectionPort {
         }
     }
 
-    /// Notes where a peer was seen. If that is news, gives up the call that is under way: it may wait for seconds at a dead address.
+    /// Notes where a peer was seen. If that is news, gives up the call that is under way: it may
+    /// wait for seconds at a dead address.
     fn sighted(&mut self, id: ServerId, address: IpAddr) {
         let peer = self.peers.entry(id).or_default();
         if !self.uses_sightings || peer.sighting.as_deref() == Some(&address) {
@@ -353,8 +359,8 @@ impl ElectionPort {
     }
 
     fn keep(&mut self, from: ServerId, wire: Wire, rest: BytesMut) {
-        // If this counted as a link, our vote would make us call again. The peer would then give up its next call, too, while
-        // that waits for optional SASL, and so on for ever.
+        // If this counted as a link, our vote would make us call again. The peer would then give up
+        // its next call, too, while that waits for optional SASL, and so on for ever.
         if rest.is_empty() && wire.has_hung_up() {
             return;
         }
@@ -366,7 +372,8 @@ impl ElectionPort {
                 return tracing::debug!(peer = %from, %error, "an election connection broke at once");
             }
         };
-        // Reported before anything that arrives through the connection, because its first message counts less.
+        // Reported before anything that arrives through the connection, because its first message
+        // counts less.
         self.report.election_link(from, true);
         self.connections += 1;
         let number = self.connections;
@@ -417,8 +424,9 @@ impl ElectionPort {
 }
 
 impl Peer {
-    /// The addresses for the next call. Behind NAT, a server announces one that leads nowhere, or to somebody else. So the
-    /// configuration comes first. The announced ones get one try, because the configuration may be out of date.
+    /// The addresses for the next call. Behind NAT, a server announces one that leads nowhere, or
+    /// to somebody else. So the configuration comes first. The announced ones get one try, because
+    /// the configuration may be out of date.
     fn next_addresses(&mut self) -> Addresses {
         if self.addresses.is_empty() {
             return self.announced.clone();

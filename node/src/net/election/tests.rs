@@ -56,8 +56,8 @@ fn links(reports: &mut mpsc::UnboundedReceiver<Message>) -> Vec<bool> {
     links
 }
 
-/// Found by random faults on real processes: a server that had been cut off for a while dialled in vain and was
-/// called in the meantime. It then took the caller for unreachable for ever.
+/// Found by random faults on real processes: a server that had been cut off for a while dialled in
+/// vain and was called in the meantime. It then took the caller for unreachable for ever.
 #[tokio::test]
 async fn a_call_in_vain_says_nothing_of_a_connection_that_came_meanwhile() {
     let (mut election, mut reports) = election();
@@ -172,7 +172,8 @@ async fn heard(stream: &mut TcpStream) -> Notification {
     }
 }
 
-/// An emptied server 2 took an old vote of server 1, from its very first election, for its present state.
+/// An emptied server 2 took an old vote of server 1, from its very first election, for its present
+/// state.
 #[tokio::test]
 async fn a_new_connection_says_nothing_of_the_past() {
     let (mut election, _reports) = election();

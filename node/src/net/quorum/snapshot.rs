@@ -59,7 +59,8 @@ enum Sink {
 }
 
 impl Sink {
-    /// The disk is a detour if this server has hardly any tree. And a standby must compare both trees before it gives up its own.
+    /// The disk is a detour if this server has hardly any tree. And a standby must compare both
+    /// trees before it gives up its own.
     async fn choose(shared: &Shared) -> io::Result<Self> {
         let is_standby = shared.status.lock().standby_at.is_some();
         if !is_standby && shared.replica.read().memory_bytes() > SMALL_TREE_BYTES {
@@ -75,7 +76,8 @@ impl Sink {
         Ok(Self::Memory(ImageReader::new(shared.tree_options).into()))
     }
 
-    /// Takes the part of the input that belongs to the body. Also returns true if that was the last.
+    /// Takes the part of the input that belongs to the body. Also returns true if that was the
+    /// last.
     async fn take(self, input: &mut BytesMut, shared: &Shared) -> io::Result<(Self, bool)> {
         match self {
             Self::Memory(mut reader) => {

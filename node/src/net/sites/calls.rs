@@ -1,4 +1,5 @@
-//! A site's calls to its home. Each reads the files in `site.dir` anew, so a new key, CA or address needs no restart.
+//! A site's calls to its home. Each reads the files in `site.dir` anew, so a new key, CA or address
+//! needs no restart.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -164,7 +165,8 @@ async fn read_files(shared: &Shared) -> io::Result<SiteFiles> {
 
 /// Also keeps the connection from being idle, which load balancers and NAT would end.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
-/// For TCP and TLS: three round trips around the world, and a lost packet. TCP's own retries get rare, and would miss the link's return.
+/// For TCP and TLS: three round trips around the world, and a lost packet. TCP's own retries get
+/// rare, and would miss the link's return.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
 /// On a full link, a line waits behind the writes in each router's queue.
 const ANSWER_TIME: Duration = Duration::from_secs(8);

@@ -1,7 +1,9 @@
-//! The link between a site and its home (docs/reference/sites.md#the-link). `port` is home's end, and `calls` the site's.
+//! The link between a site and its home (docs/reference/sites.md#the-link). `port` is home's end,
+//! and `calls` the site's.
 //!
-//! Each connection has TLS, and begins with a line from each side. One then carries a learner's packets. Another repeats the lines
-//! every second: on the first, news of the lag would wait behind the writes that cause it.
+//! Each connection has TLS, and begins with a line from each side. One then carries a learner's
+//! packets. Another repeats the lines every second: on the first, news of the lag would wait behind
+//! the writes that cause it.
 
 pub(crate) mod calls;
 pub(crate) mod port;

@@ -1,7 +1,9 @@
-//! Home's port for sites. It may be open to the internet, so it is apart from the quorum port and takes only TLS.
+//! Home's port for sites. It may be open to the internet, so it is apart from the quorum port and
+//! takes only TLS.
 //!
-//! A site is known by the fingerprint of its certificate, and not by a CA. So its key opens no other port, and is worth nothing
-//! once it has left the list. The core screens what an admitted site sends.
+//! A site is known by the fingerprint of its certificate, and not by a CA. So its key opens no
+//! other port, and is worth nothing once it has left the list. The core screens what an admitted
+//! site sends.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -242,7 +244,8 @@ fn open(address: SocketAddr) -> io::Result<TcpListener> {
         set_ipv6_v6only(&socket, false)?;
     }
     socket.set_reuseaddr(true)?;
-    // Voters on one machine share the port, and the kernel balances the calls. So they have one address, too.
+    // Voters on one machine share the port, and the kernel balances the calls. So they have one
+    // address, too.
     socket.set_reuseport(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)

@@ -7,13 +7,14 @@ use std::path::Path;
 use crate::StorageError;
 use crate::disk::files::{Dir, FileSystem, Lock, RealFiles, parent, tmp_path};
 
-/// Replaces `path` by a file with `content`. Writes and flushes a temporary file beside it, renames that over `path`,
-/// and flushes the directory.
+/// Replaces `path` by a file with `content`. Writes and flushes a temporary file beside it, renames
+/// that over `path`, and flushes the directory.
 pub fn replace_file(path: &Path, content: &[u8]) -> Result<(), StorageError> {
     Dir::real(parent(path)).replace(path, content)
 }
 
-/// Like [`replace_file`], for content with the secrets of the file `model`. Others can read the new file only if they can read that one.
+/// Like [`replace_file`], for content with the secrets of the file `model`. Others can read the new
+/// file only if they can read that one.
 pub fn replace_file_like(model: &Path, path: &Path, content: &[u8]) -> Result<(), StorageError> {
     let mode = fs::metadata(model)
         .map_err(StorageError::io("read", model))?

@@ -1,4 +1,5 @@
-//! The directories of a server: finds or creates them, and makes sure that no other process uses them.
+//! The directories of a server: finds or creates them, and makes sure that no other process uses
+//! them.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,7 +15,8 @@ pub const VERSION_DIR: &str = "version-2";
 /// The file in a data directory that its owner holds locked.
 pub(crate) const LOCK_FILE: &str = ".zookeeper-node.lock";
 
-/// The directories of one server. While this value lives, no other process of this program can open them.
+/// The directories of one server. While this value lives, no other process of this program can open
+/// them.
 #[derive(Debug)]
 pub struct DataDirs {
     data_dir: PathBuf,
@@ -121,7 +123,8 @@ pub const SNAPSHOT: &str = "snapshot.";
 /// A log file or a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataFile {
-    /// The zxid in its name: a log file's first transaction, or the last one when a snapshot was begun.
+    /// The zxid in its name: a log file's first transaction, or the last one when a snapshot was
+    /// begun.
     pub zxid: Zxid,
     /// Path of the file.
     pub path: PathBuf,

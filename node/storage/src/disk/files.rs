@@ -1,8 +1,8 @@
 //! The file operations that storage needs: the one interface between the file formats and the disk.
 //!
-//! The server uses [`RealFiles`]. Tests use [`SimDisk`](crate::disk::simulated::SimDisk), which separates what a process
-//! sees from what survives a crash. Storage makes these calls once for each group of records that is flushed
-//! together, never for each record.
+//! The server uses [`RealFiles`]. Tests use [`SimDisk`](crate::disk::simulated::SimDisk), which
+//! separates what a process sees from what survives a crash. Storage makes these calls once for
+//! each group of records that is flushed together, never for each record.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -42,7 +42,8 @@ pub trait DiskFile: Debug + Send + Sync {
     fn length(&self) -> io::Result<u64>;
     /// Shortens or, with zeros, lengthens the file.
     fn set_len(&self, len: u64) -> io::Result<()>;
-    /// Reserves space for the bytes `from..to`. New bytes are zero, and the file is at least `to` long afterwards.
+    /// Reserves space for the bytes `from..to`. New bytes are zero, and the file is at least `to`
+    /// long afterwards.
     fn reserve(&self, from: u64, to: u64) -> io::Result<()>;
     /// Flushes the content, and the metadata that is needed to find it.
     fn sync_data(&self) -> io::Result<()>;
@@ -176,7 +177,8 @@ impl Dir {
         Ok(self.names()?.iter().any(|found| found == name))
     }
 
-    /// True if this file is certainly not there. Unlike [`has`](Self::has), it takes no longer in a large directory.
+    /// True if this file is certainly not there. Unlike [`has`](Self::has), it takes no longer in a
+    /// large directory.
     pub(crate) fn lacks(&self, name: &str) -> bool {
         let opened = self.files.open_read(&self.join(name));
         opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
@@ -198,7 +200,8 @@ impl Dir {
             .map_err(StorageError::flush(&self.path))
     }
 
-    /// Removes a file. It is no error if the file is already gone. The caller flushes the directory.
+    /// Removes a file. It is no error if the file is already gone. The caller flushes the
+    /// directory.
     pub(crate) fn remove(&self, path: &Path) -> Result<(), StorageError> {
         match self.files.remove(path) {
             Err(e) if e.kind() != io::ErrorKind::NotFound => {
@@ -237,8 +240,8 @@ impl Dir {
         file.sync_all().map_err(StorageError::flush(path))
     }
 
-    /// Replaces a file of this directory for those who read it while the system runs. After a power failure it may be
-    /// the old one, or empty.
+    /// Replaces a file of this directory for those who read it while the system runs. After a power
+    /// failure it may be the old one, or empty.
     pub(crate) fn show(&self, path: &Path, content: &[u8]) -> Result<(), StorageError> {
         let tmp = tmp_path(path);
         let file = self.write(&tmp, Open::Empty)?;
@@ -248,7 +251,8 @@ impl Dir {
         self.rename(&tmp, path)
     }
 
-    /// Replaces a file of this directory durably. A crash leaves either the old or the new content, never a part.
+    /// Replaces a file of this directory durably. A crash leaves either the old or the new content,
+    /// never a part.
     pub(crate) fn replace(&self, path: &Path, content: &[u8]) -> Result<(), StorageError> {
         let tmp = tmp_path(path);
         let file = self.write(&tmp, Open::Empty)?;
@@ -362,7 +366,8 @@ impl DiskFile for File {
         }
     }
 
-    /// On macOS, both flushes of the standard library use `F_FULLFSYNC`, which also empties the drive's cache.
+    /// On macOS, both flushes of the standard library use `F_FULLFSYNC`, which also empties the
+    /// drive's cache.
     fn sync_data(&self) -> io::Result<()> {
         Self::sync_data(self).inspect(|()| watchdog::beat())
     }
@@ -474,7 +479,8 @@ impl FileSystem for RealFiles {
                 Err(TryLockError::Error(e)) => Err(StorageError::io("lock", path)(e)),
             }
         };
-        // NFS locks only files that are open for writing. The directory's own lock is for users who may not write there.
+        // NFS locks only files that are open for writing. The directory's own lock is for users who
+        // may not write there.
         let opened = OpenOptions::new()
             .create(true)
             .write(true)
@@ -498,15 +504,17 @@ impl FileSystem for RealFiles {
             .and_then(|()| writeln!(file, "{}", std::process::id()))
             .map_err(StorageError::io("write", path));
         match written {
-            // The process id only makes a message more helpful, so a server can start on a full disk without it.
+            // The process id only makes a message more helpful, so a server can start on a full
+            // disk without it.
             Err(error) if !error.is_full() => Err(error),
             _ => Ok(Lock(of_dir.into_iter().chain([file]).collect())),
         }
     }
 }
 
-/// True if the file system lacks the call, as opposed to a call that has failed. The shared folders of virtual machines answer a
-/// directory's flush with EINVAL, and NFS without its lock service answers a lock with ENOLCK.
+/// True if the file system lacks the call, as opposed to a call that has failed. The shared folders
+/// of virtual machines answer a directory's flush with EINVAL, and NFS without its lock service
+/// answers a lock with ENOLCK.
 fn is_unsupported(error: &io::Error) -> bool {
     let lacks = [
         Errno::INVAL,
@@ -525,7 +533,8 @@ fn is_denied(error: &io::Error) -> bool {
     )
 }
 
-/// Replaces a file that this user may only read by a copy, durably. One start as root leaves such files.
+/// Replaces a file that this user may only read by a copy, durably. One start as root leaves such
+/// files.
 fn take_ownership(path: &Path) -> io::Result<()> {
     // Apache would take `log.1.tmp` for a log file.
     let name = path.file_name().unwrap_or_default().display();

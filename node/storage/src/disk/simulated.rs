@@ -1,5 +1,5 @@
-//! An in-memory disk for tests. It is deterministic (with one thread), and does everything that a real disk does at
-//! the worst moment. A clone is another handle to the same disk.
+//! An in-memory disk for tests. It is deterministic (with one thread), and does everything that a
+//! real disk does at the worst moment. A clone is another handle to the same disk.
 
 mod unflushed;
 
@@ -46,7 +46,8 @@ pub struct Faults {
     pub capacity: Option<u64>,
     /// Operations that change something wait until this is false. Only for tests with threads.
     pub hangs: bool,
-    /// The next flush of a file whose path contains this fails, and the disk then believes that the file is clean.
+    /// The next flush of a file whose path contains this fails, and the disk then believes that the
+    /// file is clean.
     pub sync_fails: Option<String>,
     /// A file whose path contains this cannot be opened for reading.
     pub refuses: Option<String>,
@@ -110,7 +111,8 @@ impl SimDisk {
         self.0.lock().spent_us
     }
 
-    /// Kills the process. Its writes stay visible, but no more of them are on stable storage than before.
+    /// Kills the process. Its writes stay visible, but no more of them are on stable storage than
+    /// before.
     pub fn kill(&self) {
         self.0.lock().end_life();
     }
@@ -148,7 +150,8 @@ impl SimDisk {
         state.files.retain(|file, _| used.contains(file));
     }
 
-    /// Corrupts a file behind everybody's back, also on stable storage. Returns false if there is no such file.
+    /// Corrupts a file behind everybody's back, also on stable storage. Returns false if there is
+    /// no such file.
     pub fn rot(&self, path: &Path, change: impl Fn(&mut Vec<u8>)) -> bool {
         let mut state = self.0.lock();
         let Some(file) = state.names.get(path.as_os_str()).copied() else {

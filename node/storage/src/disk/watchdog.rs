@@ -1,7 +1,7 @@
 //! Tells a slow disk from one that hangs.
 //!
-//! To begin a log file or to save a configuration takes up to six flushes. So the time of such an operation says little. What
-//! counts is the time since the last of its flushes has ended.
+//! To begin a log file or to save a configuration takes up to six flushes. So the time of such an
+//! operation says little. What counts is the time since the last of its flushes has ended.
 
 use std::cell::RefCell;
 use std::sync::Arc;

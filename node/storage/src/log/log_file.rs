@@ -1,15 +1,18 @@
-//! The format of one log file: a header, then records, then nothing or zeros (docs/reference/protocol.md §5.2).
+//! The format of one log file: a header, then records, then nothing or zeros
+//! (docs/reference/protocol.md §5.2).
 //!
-//! A reader must tell the end of the log from damage. If a record is broken, one of three things happened:
-//! - A crash cut off a batch before it was flushed. The file is short there, or still has zeros that were never
-//!   overwritten, and no whole record follows. Nothing in the batch was acknowledged, so this is the end of the log.
-//! - Flushed bytes were corrupted, or a block was lost. A whole record follows, or the broken record is complete but
-//!   wrong. This is damage, and never taken for the end.
+//! A reader must tell the end of the log from damage. If a record is broken, one of three things
+//! happened:
+//! - A crash cut off a batch before it was flushed. The file is short there, or still has zeros
+//!   that were never overwritten, and no whole record follows. Nothing in the batch was
+//!   acknowledged, so this is the end of the log.
+//! - Flushed bytes were corrupted, or a block was lost. A whole record follows, or the broken
+//!   record is complete but wrong. This is damage, and never taken for the end.
 //! - Only zeros follow. They are the reserved rest of the file.
 //!
-//! If the power fails while several records are being flushed, any of their sectors may be on disk, so a whole record
-//! can follow a broken one. To tell that from damage, the file's header says where the last flush began. It does so
-//! in the field of Apache's `dbid`, which nobody reads.
+//! If the power fails while several records are being flushed, any of their sectors may be on disk,
+//! so a whole record can follow a broken one. To tell that from damage, the file's header says
+//! where the last flush began. It does so in the field of Apache's `dbid`, which nobody reads.
 
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -61,8 +64,8 @@ pub(crate) fn begin_mark(offset: u64) -> [u8; 8] {
     (marks::sum(&offset.to_be_bytes()) << OFFSET_BITS | offset).to_be_bytes()
 }
 
-/// Offset at which the last flush began, if the header holds one. A damaged offset could have had any value, so it is
-/// read as `u64::MAX`.
+/// Offset at which the last flush began, if the header holds one. A damaged offset could have had
+/// any value, so it is read as `u64::MAX`.
 fn begin_in(header: &[u8]) -> Option<u64> {
     let mark: &[u8; 8] = header.get(8..)?.first_chunk()?;
     if *mark == [0; 8] {
@@ -293,8 +296,8 @@ impl LogFileReader {
         }))
     }
 
-    /// Decides whether the broken record at the current position is the end of the log or damage. `extent` is the
-    /// offset of its end and its last byte, if its length can be believed.
+    /// Decides whether the broken record at the current position is the end of the log or damage.
+    /// `extent` is the offset of its end and its last byte, if its length can be believed.
     fn ending(&mut self, what: String, extent: Option<(u64, u8)>) -> Result<Next, StorageError> {
         let start = self.position;
         let Some(tail) = self.tail(start)? else {
@@ -338,8 +341,8 @@ impl LogFileReader {
         self.begin.is_some_and(|begin| start >= begin)
     }
 
-    /// Reads the file from `start`, without the zeros at the end. Stops early once a whole record is among the bytes.
-    /// Returns `None` if there are more bytes than a torn batch can have.
+    /// Reads the file from `start`, without the zeros at the end. Stops early once a whole record
+    /// is among the bytes. Returns `None` if there are more bytes than a torn batch can have.
     fn tail(&mut self, start: u64) -> Result<Option<Vec<u8>>, StorageError> {
         let mut tail = Vec::new();
         let mut chunk = vec![0; limits::SNAPSHOT_CHUNK_BYTES];
@@ -360,7 +363,8 @@ impl LogFileReader {
             if n == 0 {
                 return Ok(Some(tail));
             }
-            // Compares whole chunks, because there are 64 MiB of zeros after a crash and each start reads them.
+            // Compares whole chunks, because there are 64 MiB of zeros after a crash and each start
+            // reads them.
             if chunk[..n] == ZEROS[..n] {
                 offset = offset.saturating_add(n);
                 continue;
@@ -371,7 +375,8 @@ impl LogFileReader {
                 if tail.len() > longest.saturating_add(claimed(&tail)) {
                     return Ok(None);
                 }
-                // Stops early: a record that was damaged long ago must not make a start read all of a large log.
+                // Stops early: a record that was damaged long ago must not make a start read all of
+                // a large log.
                 if tail.len() > looks_at {
                     if find_record(&tail).is_some() {
                         return Ok(Some(tail));
@@ -407,7 +412,8 @@ fn split_header(header: &[u8]) -> Option<(i64, i32)> {
     Some((sum, len))
 }
 
-/// Greatest length of the broken record at the beginning of `tail`, according to what is left of its header.
+/// Greatest length of the broken record at the beginning of `tail`, according to what is left of
+/// its header.
 fn claimed(tail: &[u8]) -> usize {
     let longest = i32::MAX;
     let len = match split_header(tail) {
@@ -419,8 +425,8 @@ fn claimed(tail: &[u8]) -> usize {
     usize::try_from(len).unwrap_or(0)
 }
 
-/// True if an interrupted flush explains the broken record at the beginning of `tail`: the written bytes end within it,
-/// or one of its sectors was never written.
+/// True if an interrupted flush explains the broken record at the beginning of `tail`: the written
+/// bytes end within it, or one of its sectors was never written.
 fn is_torn(tail: &[u8], start: u64) -> bool {
     let entry = split_header(tail).and_then(|(_, len)| usize::try_from(len).ok());
     let len = RECORD_OVERHEAD + entry.unwrap_or(0);
@@ -428,8 +434,8 @@ fn is_torn(tail: &[u8], start: u64) -> bool {
         && (tail.len() < len || has_unwritten_sector(tail, start, start + len as u64))
 }
 
-/// True if unwritten sectors cannot explain the header at the beginning of `tail`: its checksum is not zero-extended,
-/// or the record is whole except for its length.
+/// True if unwritten sectors cannot explain the header at the beginning of `tail`: its checksum is
+/// not zero-extended, or the record is whole except for its length.
 fn has_damaged_header(tail: &[u8]) -> bool {
     let Some((sum, _)) = split_header(tail) else {
         return false;
@@ -471,7 +477,8 @@ fn find_record(bytes: &[u8]) -> Option<(usize, Zxid)> {
     })
 }
 
-/// True if the record from `start` to `end` touches a sector that still has only zeros from `start` on.
+/// True if the record from `start` to `end` touches a sector that still has only zeros from `start`
+/// on.
 fn has_unwritten_sector(tail: &[u8], start: u64, end: u64) -> bool {
     let mut from = start;
     while from < end {
@@ -480,7 +487,8 @@ fn has_unwritten_sector(tail: &[u8], start: u64, end: u64) -> bool {
             tail.len()
                 .min(usize::try_from(offset - start).unwrap_or(usize::MAX))
         };
-        // Checksums are zero-extended, so the first four bytes are the same whether they were written or not.
+        // Checksums are zero-extended, so the first four bytes are the same whether they were
+        // written or not.
         if to > start + 4 && tail[piece(from)..piece(to)].iter().all(|byte| *byte == 0) {
             return true;
         }

@@ -122,7 +122,8 @@ impl LogReader {
                 Next::End(ending) => {
                     let file = self.current.take().expect("the file was just read");
                     let end = self.ends.iter().find(|end| end.first == self.first);
-                    // Only the newest file may hold more, after an interrupted truncation. Any other is an older copy.
+                    // Only the newest file may hold more, after an interrupted truncation. Any
+                    // other is an older copy.
                     let differs = |end: &&End| {
                         end.last > file.last() || (end.last < file.last() && !self.files.is_empty())
                     };
@@ -130,7 +131,8 @@ impl LogReader {
                         let what = format!("the file ended with {} when it was closed", end.last);
                         return Err(file.damaged(file.position(), what));
                     }
-                    // Check the end against the header in the newest file, and in a needed file with no listed end.
+                    // Check the end against the header in the newest file, and in a needed file
+                    // with no listed end.
                     let is_unlisted = |next: &DataFile| {
                         end.is_none() && next.zxid.0 > self.from.0.saturating_add(1)
                     };
@@ -138,7 +140,8 @@ impl LogReader {
                         file.check_end()?;
                     }
                     if let Ending::Torn { what } = ending {
-                        // If two torn files follow each other, the first is still judged by the next record.
+                        // If two torn files follow each other, the first is still judged by the
+                        // next record.
                         self.unfinished.get_or_insert((file, what));
                     }
                 }
@@ -146,8 +149,8 @@ impl LogReader {
         }
     }
 
-    /// Accepts the torn end of a file that others follow, but only if the next file continues there. Our own log
-    /// never has one, because it is cut before a new file begins. Apache's may.
+    /// Accepts the torn end of a file that others follow, but only if the next file continues
+    /// there. Our own log never has one, because it is cut before a new file begins. Apache's may.
     fn accept_unfinished(&mut self, next: Zxid) -> Result<(), StorageError> {
         let Some((file, what)) = self.unfinished.take() else {
             return Ok(());

@@ -1,10 +1,11 @@
 //! Writes the transaction log: append, flush, roll, truncate.
 //!
-//! A process never appends to a file that an earlier one wrote. The first append after [`TxnLog::open`] or
-//! [`TxnLog::roll`] starts a new file, named after its first transaction. After a failed write or flush the log
-//! refuses everything: the content of the disk is then unknown, and a repeated flush may succeed without having
-//! written anything. Only if the disk was full ([`StorageError::is_full`]) the same call may be repeated. Then
-//! nothing was done, or nothing that cannot be done twice.
+//! A process never appends to a file that an earlier one wrote. The first append after
+//! [`TxnLog::open`] or [`TxnLog::roll`] starts a new file, named after its first transaction. After
+//! a failed write or flush the log refuses everything: the content of the disk is then unknown, and
+//! a repeated flush may succeed without having written anything. Only if the disk was full
+//! ([`StorageError::is_full`]) the same call may be repeated. Then nothing was done, or nothing
+//! that cannot be done twice.
 
 mod open_file;
 
@@ -72,8 +73,8 @@ pub struct TxnLog {
     flushed: Zxid,
     failed: bool,
     marks: Option<Marks>,
-    /// Closed files that are not in the list of ends yet. They are added when the next file begins, because the list
-    /// needs room on the disk, too.
+    /// Closed files that are not in the list of ends yet. They are added when the next file begins,
+    /// because the list needs room on the disk, too.
     ended: Vec<End>,
     /// The list of ends as this log has left it, in case somebody removes the file.
     listed: Option<Vec<u8>>,
@@ -90,7 +91,8 @@ struct CutPoint {
 }
 
 impl TxnLog {
-    /// Opens the log in `dir`, and cuts off what a crash left at its end. Fails if the newest file is damaged.
+    /// Opens the log in `dir`, and cuts off what a crash left at its end. Fails if the newest file
+    /// is damaged.
     pub fn open(dir: &Dir, options: LogOptions) -> Result<Self, StorageError> {
         let mut log = Self {
             dir: dir.clone(),
@@ -111,9 +113,11 @@ impl TxnLog {
         Ok(log)
     }
 
-    /// From now on, records in `marks` how far the log was flushed, and lists where each closed file ends.
+    /// From now on, records in `marks` how far the log was flushed, and lists where each closed
+    /// file ends.
     pub fn with_marks(mut self, marks: Marks) -> Result<Self, StorageError> {
-        // The end may have been lost since the replay. The list of ends would hide that from the next start.
+        // The end may have been lost since the replay. The list of ends would hide that from the
+        // next start.
         let (last, flushed) = (self.last, marks.known().flushed);
         if flushed > last.max(marks.known().base) {
             let dir = self.dir.path().to_owned();
@@ -144,12 +148,14 @@ impl TxnLog {
             .map_or(Ok(()), |marks| may_lag(marks.write()))
     }
 
-    /// Writes the marks and the list of ends again if somebody has removed them. On a full disk, that waits for the next call.
+    /// Writes the marks and the list of ends again if somebody has removed them. On a full disk,
+    /// that waits for the next call.
     pub fn restore_notes(&self) -> Result<(), StorageError> {
         may_lag(self.need_notes())
     }
 
-    /// Closes the log, and flushes the record of how far it was flushed. Nothing may wait for a flush.
+    /// Closes the log, and flushes the record of how far it was flushed. Nothing may wait for a
+    /// flush.
     pub fn close(&mut self) -> Result<(), StorageError> {
         self.close_file();
         self.restore_notes()?;
@@ -158,7 +164,8 @@ impl TxnLog {
             .map_or(Ok(()), |marks| may_lag(marks.flush()))
     }
 
-    /// Last transaction in the log, including those that wait for a flush; zero if the log is empty.
+    /// Last transaction in the log, including those that wait for a flush; zero if the log is
+    /// empty.
     #[must_use]
     pub fn last(&self) -> Zxid {
         self.last
@@ -170,7 +177,8 @@ impl TxnLog {
         self.buffer.len()
     }
 
-    /// Queues a transaction (header, body, digest) for the next flush. It is not on disk before that.
+    /// Queues a transaction (header, body, digest) for the next flush. It is not on disk before
+    /// that.
     pub fn append(&mut self, zxid: Zxid, txn: &[u8]) {
         if zxid <= self.last {
             tracing::warn!(%zxid, last = %self.last, "a transaction was appended to the log out of order");
@@ -203,8 +211,9 @@ impl TxnLog {
         Ok(flushed)
     }
 
-    /// Removes every transaction after `to`, and every snapshot that holds one of them, so that a restart does not
-    /// bring them back. `to` must be a transaction of the log or the zxid of a snapshot, and not before the marks' base.
+    /// Removes every transaction after `to`, and every snapshot that holds one of them, so that a
+    /// restart does not bring them back. `to` must be a transaction of the log or the zxid of a
+    /// snapshot, and not before the marks' base.
     pub fn truncate(&mut self, to: Zxid, snap_dir: &Dir) -> Result<(), StorageError> {
         self.roll()?;
         let result = self.need_notes().and_then(|()| {
@@ -222,8 +231,8 @@ impl TxnLog {
         Ok(())
     }
 
-    /// Replaces the log and all snapshots by the snapshot of `at`, which waits to be installed. A restart uses either
-    /// the whole old history or the whole new one.
+    /// Replaces the log and all snapshots by the snapshot of `at`, which waits to be installed. A
+    /// restart uses either the whole old history or the whole new one.
     pub fn install(&mut self, at: Zxid, snap_dir: &Dir) -> Result<(), StorageError> {
         self.roll()?;
         let installed = self.need_notes().and_then(|()| {
@@ -263,7 +272,8 @@ impl TxnLog {
             return Err(refused);
         }
         let cut = match self.cut_point(to, &files) {
-            // A start may never read this part, and so not repair it. After a refusal the leader sends everything.
+            // A start may never read this part, and so not repair it. After a refusal the leader
+            // sends everything.
             Err(error) if error.is_repairable() => {
                 tracing::error!(%error, "cannot truncate a damaged log file");
                 return Err(refused);
@@ -275,7 +285,8 @@ impl TxnLog {
             .find(|zxid| *zxid <= to);
         let is_logged = cut.as_ref().is_some_and(|cut| cut.last == to);
         let exact = is_logged || snapshot == Some(to);
-        // Without an older snapshot, removing the newer ones would leave a log without a starting point.
+        // Without an older snapshot, removing the newer ones would leave a log without a starting
+        // point.
         if !exact || (snapshot.is_none() && !dirs::snapshot_files(snap_dir)?.is_empty()) {
             return Err(refused);
         }
@@ -283,7 +294,8 @@ impl TxnLog {
         if let Some(marks) = &self.marks {
             marks.cut(to)?;
             if !is_logged {
-                // The list of ends is about to forget what the log lacks, so no older snapshot may count any more.
+                // The list of ends is about to forget what the log lacks, so no older snapshot may
+                // count any more.
                 marks.installed(to)?;
             }
             if let Some(removed) = files.get(keep) {
@@ -297,7 +309,8 @@ impl TxnLog {
             self.dir.remove(&file.path)?;
             self.dir.sync()?;
         }
-        // This comes after the removals, because only the newest file may hold more than the list says.
+        // This comes after the removals, because only the newest file may hold more than the list
+        // says.
         log_ends::cut(&self.dir, cut.as_ref().map_or(Zxid(-1), |cut| cut.last))?;
         if let Some(cut) = &cut {
             cut_file(&self.dir, &files[cut.file].path, cut.end)?;
@@ -309,7 +322,8 @@ impl TxnLog {
         Ok(to)
     }
 
-    /// Finds where to cut the log so that it ends with `to`, or with the last transaction before that.
+    /// Finds where to cut the log so that it ends with `to`, or with the last transaction before
+    /// that.
     fn cut_point(&self, to: Zxid, files: &[DataFile]) -> Result<Option<CutPoint>, StorageError> {
         let Some(file) = files.iter().rposition(|file| file.zxid <= to) else {
             return Ok(None);
@@ -357,7 +371,8 @@ impl TxnLog {
             .map_err(StorageError::io("write", &open.path))?;
         let is_first = !open.published;
         let sync_time = if self.options.force_sync {
-            // After the records, which must get the last free blocks of a disk that cannot reserve any.
+            // After the records, which must get the last free blocks of a disk that cannot reserve
+            // any.
             open.write_zeros(needed)?;
             open.sync(&self.dir)?
         } else {
@@ -390,7 +405,8 @@ impl TxnLog {
         Ok(flush)
     }
 
-    /// Adds the closed files to the list of ends. The marks record that there is such a list, so that its loss is noticed.
+    /// Adds the closed files to the list of ends. The marks record that there is such a list, so
+    /// that its loss is noticed.
     fn list_ends(&mut self) -> Result<(), StorageError> {
         self.need_notes()?;
         if let Some(marks) = &self.marks {
@@ -424,13 +440,14 @@ impl TxnLog {
         Ok(())
     }
 
-    /// Follows each change to the list. If it cannot be read, there is no copy: an outdated one could hide lost data.
+    /// Follows each change to the list. If it cannot be read, there is no copy: an outdated one
+    /// could hide lost data.
     fn copy_list(&mut self) {
         self.listed = self.dir.content(log_ends::FILE).ok().flatten();
     }
 
-    /// Closes the current file and releases its reserved space. It does not matter if a crash undoes that, because
-    /// zeros are not records.
+    /// Closes the current file and releases its reserved space. It does not matter if a crash
+    /// undoes that, because zeros are not records.
     fn close_file(&mut self) {
         let Some(open) = self.file.take() else {
             return;
@@ -444,7 +461,8 @@ impl TxnLog {
         }
     }
 
-    /// Cuts the newest file after its last whole record, and removes files without one. Returns the last zxid.
+    /// Cuts the newest file after its last whole record, and removes files without one. Returns the
+    /// last zxid.
     fn cut_end(&self) -> Result<Zxid, StorageError> {
         for (age, file) in dirs::log_files(&self.dir)?.iter().rev().enumerate() {
             let mut reader = LogFileReader::open(&self.dir, &file.path)?;
@@ -468,7 +486,8 @@ impl TxnLog {
                     last = %reader.last(), "cutting the log after its last whole record"
                 );
             }
-            // Records that an earlier process wrote but never flushed count from now on, so they are flushed here.
+            // Records that an earlier process wrote but never flushed count from now on, so they
+            // are flushed here.
             cut_file(&self.dir, &file.path, reader.position())?;
             self.dir.sync()?;
             return Ok(reader.last());
@@ -486,7 +505,8 @@ pub fn finish_install(log_dir: &Dir, snap_dir: &Dir, at: Zxid) -> Result<(), Sto
     let waits = snapshot::exists(snap_dir, &new)?;
     let (logs, snapshots) = (dirs::log_files(log_dir)?, dirs::snapshot_files(snap_dir)?);
     let newest = logs.iter().chain(&snapshots).map(|file| file.zxid).max();
-    // No other server has this data, and a person may have begun the ensemble without it by mistake.
+    // No other server has this data, and a person may have begun the ensemble without it by
+    // mistake.
     let was_alone = newest.is_some_and(|zxid| zxid > Zxid::ZERO && zxid.epoch() == Epoch(0));
     if was_alone {
         tracing::error!(
@@ -497,7 +517,8 @@ pub fn finish_install(log_dir: &Dir, snap_dir: &Dir, at: Zxid) -> Result<(), Sto
     let give_up = |dir: &Dir, file: &DataFile| match file.path.file_name() {
         Some(name) if was_alone => {
             not_voting::keep(dir, standalone::KEPT, &name.to_string_lossy())?;
-            // One at a time, so that after a crash the remaining files still show that the server was standalone.
+            // One at a time, so that after a crash the remaining files still show that the server
+            // was standalone.
             dir.sync()
         }
         _ => dir.remove(&file.path),

@@ -1,9 +1,10 @@
-//! The files `acceptedEpoch` and `currentEpoch`: the newest epoch that this server has promised to take part in, and
-//! the epoch whose history it holds.
+//! The files `acceptedEpoch` and `currentEpoch`: the newest epoch that this server has promised to
+//! take part in, and the epoch whose history it holds.
 //!
-//! A saved epoch is on stable storage before the call returns: in the marks, which takes a single flush and no room.
-//! These two files are for Apache's servers. They are written at once and flushed a moment later. This server ends
-//! them with a newline and Apache's does not, which shows who wrote a file.
+//! A saved epoch is on stable storage before the call returns: in the marks, which takes a single
+//! flush and no room. These two files are for Apache's servers. They are written at once and
+//! flushed a moment later. This server ends them with a newline and Apache's does not, which shows
+//! who wrote a file.
 
 use std::path::Path;
 
@@ -27,7 +28,8 @@ pub struct EpochFiles {
 }
 
 impl EpochFiles {
-    /// Reads the files, and checks them against the end of the log and against the marks. Creates a missing file.
+    /// Reads the files, and checks them against the end of the log and against the marks. Creates a
+    /// missing file.
     pub fn open(dir: &Dir, last: Zxid, known: Option<&Marks>) -> Result<Self, StorageError> {
         let found = Found::read(dir)?;
         let mut files = Self {
@@ -80,7 +82,8 @@ impl EpochFiles {
         self.save(ACCEPTED, Epochs { accepted, current })
     }
 
-    /// Saves the current epoch. It goes back only on an observer whose voters have begun again, empty or from backups.
+    /// Saves the current epoch. It goes back only on an observer whose voters have begun again,
+    /// empty or from backups.
     pub fn save_current(&mut self, epoch: Epoch) -> Result<(), StorageError> {
         if epoch < self.epochs.current {
             // The file goes first, because it counts as damaged if it is ahead of the marks.
@@ -102,11 +105,13 @@ impl EpochFiles {
         };
         marks.epochs(epochs)?;
         self.epochs = epochs;
-        // The marks hold the epoch durably. `flush_shown` comes later, so that an election does not wait for it.
+        // The marks hold the epoch durably. `flush_shown` comes later, so that an election does not
+        // wait for it.
         self.write(name, Dir::show)
     }
 
-    /// Writes a file with `put`. If the disk is full, the marks suffice, because a start reads both.
+    /// Writes a file with `put`. If the disk is full, the marks suffice, because a start reads
+    /// both.
     fn write(
         &mut self,
         name: &'static str,
@@ -170,12 +175,14 @@ impl Found {
         })
     }
 
-    /// The epochs of a server whose log ends with `last`, and whose marks have `saved`. Fails if the files contradict those.
+    /// The epochs of a server whose log ends with `last`, and whose marks have `saved`. Fails if
+    /// the files contradict those.
     ///
-    /// The marks are saved before the files, so they are never behind unless another program has written here. A later
-    /// epoch in a file is believed only if the log confirms it. With too great a `currentEpoch`, a server could win an
-    /// election with an incomplete history. The exception is an epoch that an Apache server has promised but not begun.
-    /// If that is too great, the leader begins a later one.
+    /// The marks are saved before the files, so they are never behind unless another program has
+    /// written here. A later epoch in a file is believed only if the log confirms it. With too
+    /// great a `currentEpoch`, a server could win an election with an incomplete history. The
+    /// exception is an epoch that an Apache server has promised but not begun. If that is too
+    /// great, the leader begins a later one.
     pub(crate) fn resolve(
         &self,
         last: Zxid,
@@ -208,10 +215,12 @@ impl Found {
         let mut wanted = current.max(lowest).unwrap_or(of_log);
         let promised = accepted.max(promised);
         if of_log > wanted {
-            // Apache writes `.tmp`, then logs, then renames: after a crash in between, `.tmp` has the right value. This
-            // server saves an epoch after its history: after a crash in between, the log holds transactions of an epoch that
-            // was promised but is not saved as current. Use that epoch: a log with one of its transactions has its whole
-            // initial history. A damaged file looks the same, and its older epoch would lose an election to a shorter log.
+            // Apache writes `.tmp`, then logs, then renames: after a crash in between, `.tmp` has
+            // the right value. This server saves an epoch after its history: after a crash in
+            // between, the log holds transactions of an epoch that was promised but is not saved as
+            // current. Use that epoch: a log with one of its transactions has its whole initial
+            // history. A damaged file looks the same, and its older epoch would lose an election to
+            // a shorter log.
             let has_begun = number(&self.unfinished)
                 .filter(|epoch| *epoch == of_log || (*epoch > of_log && saved.is_none()));
             let is_promised = promised.is_some_and(|epoch| epoch >= of_log);
@@ -233,31 +242,35 @@ impl Found {
         })
     }
 
-    /// True if an Apache server has begun a later epoch than the `saved` current one. It writes both files for that, unless
-    /// this server had already promised that epoch.
+    /// True if an Apache server has begun a later epoch than the `saved` current one. It writes
+    /// both files for that, unless this server had already promised that epoch.
     pub(crate) fn has_apache_begun(&self, saved: Epochs) -> bool {
         let current = apaches(&self.current);
         let was_promised = current == Some(saved.accepted) && saved.accepted > saved.current;
         was_promised || current.min(apaches(&self.accepted)) > Some(saved.accepted)
     }
 
-    /// True if an Apache server was the last to write `currentEpoch`. It does so whenever it joins a leader.
+    /// True if an Apache server was the last to write `currentEpoch`. It does so whenever it joins
+    /// a leader.
     pub(crate) fn was_saved_by_apache(&self) -> bool {
         apaches(&self.current).is_some()
     }
 
-    /// True if this server was the last to write `currentEpoch`. If the file is lost or damaged, nobody can tell.
+    /// True if this server was the last to write `currentEpoch`. If the file is lost or damaged,
+    /// nobody can tell.
     pub(crate) fn was_saved_by_us(&self) -> bool {
         matches!(&self.current, Some(text) if text.ends_with('\n'))
     }
 
-    /// True if an Apache server has joined a leader. `acceptedEpoch` stands in for a lost or damaged `currentEpoch`.
+    /// True if an Apache server has joined a leader. `acceptedEpoch` stands in for a lost or
+    /// damaged `currentEpoch`.
     pub(crate) fn has_apache_joined(&self) -> bool {
         self.was_saved_by_apache() || (!self.was_saved_by_us() && apaches(&self.accepted).is_some())
     }
 }
 
-/// Makes a file ours if the disk is too full to replace it. On most file systems, one more byte needs no new block.
+/// Makes a file ours if the disk is too full to replace it. On most file systems, one more byte
+/// needs no new block.
 fn append_newline(dir: &Dir, name: &str) -> Result<(), StorageError> {
     let path = dir.join(name);
     let file = dir.write(&path, Open::Existing)?;

@@ -1,8 +1,9 @@
-//! The file `initialize`, with which a person declares a server new: it never had any data that it could have lost.
-//! Apache's `zkServer-initialize.sh` creates it, in `dataDir` or `dataLogDir`.
+//! The file `initialize`, with which a person declares a server new: it never had any data that it
+//! could have lost. Apache's `zkServer-initialize.sh` creates it, in `dataDir` or `dataLogDir`.
 //!
-//! The declaration holds only until the server has a history. Later the file would vouch for a server whose data is damaged or
-//! gone. So it is removed by every start, and when the server gets a history. If it cannot be removed, it never counts.
+//! The declaration holds only until the server has a history. Later the file would vouch for a
+//! server whose data is damaged or gone. So it is removed by every start, and when the server gets
+//! a history. If it cannot be removed, it never counts.
 
 use std::path::{Path, PathBuf};
 

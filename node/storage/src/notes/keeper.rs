@@ -1,4 +1,5 @@
-//! Keeps the notes of a running server from jobs that remove old files. A start could not tell their loss from that of data.
+//! Keeps the notes of a running server from jobs that remove old files. A start could not tell
+//! their loss from that of data.
 //!
 //! ```text
 //! Keeper   touches the notes when the data grows, so that none looks older than the data
@@ -6,8 +7,9 @@
 //! TxnLog   writes removed `marks` and `ends` again, because only its thread may change them
 //! ```
 //!
-//! A note is written as it was, never made up from the files that are left. So it still reveals data that was removed with it.
-//! Nothing is restored while the history is incomplete: that could hide the loss of the not-voting note.
+//! A note is written as it was, never made up from the files that are left. So it still reveals
+//! data that was removed with it. Nothing is restored while the history is incomplete: that could
+//! hide the loss of the not-voting note.
 
 use crate::StorageError;
 use crate::disk::dirs::DataDirs;
@@ -33,7 +35,8 @@ struct Kept {
 }
 
 impl Keeper {
-    /// A keeper for a server that has started. It knows a note from its first [look](Self::look) at it.
+    /// A keeper for a server that has started. It knows a note from its first [look](Self::look) at
+    /// it.
     #[must_use]
     pub fn new(dirs: &DataDirs, marks: Marks) -> Self {
         let (snap_dir, log_dir) = (dirs.snap_dir(), dirs.log_dir());
@@ -51,7 +54,8 @@ impl Keeper {
         }
     }
 
-    /// Copies the notes that it does not know yet. Returns true if one is missing, also one of the log's.
+    /// Copies the notes that it does not know yet. Returns true if one is missing, also one of the
+    /// log's.
     pub fn look(&mut self) -> Result<bool, StorageError> {
         if !self.marks.is_history_whole() {
             return Ok(false);
@@ -67,7 +71,8 @@ impl Keeper {
         Ok(misses_one)
     }
 
-    /// Writes its own missing notes again. See also [`TxnLog::restore_notes`](crate::txn_log::TxnLog::restore_notes).
+    /// Writes its own missing notes again. See also
+    /// [`TxnLog::restore_notes`](crate::txn_log::TxnLog::restore_notes).
     pub fn restore(&self) -> Result<(), StorageError> {
         for note @ Kept { dir, name, .. } in &self.notes {
             if let Some(copy) = note.missed()? {
@@ -87,7 +92,8 @@ impl Keeper {
 }
 
 impl Kept {
-    /// The copy, if the note is gone. A snapshot may have put a [stand-in](log_place::renew) there, which fits no log.
+    /// The copy, if the note is gone. A snapshot may have put a [stand-in](log_place::renew) there,
+    /// which fits no log.
     fn missed(&self) -> Result<Option<&[u8]>, StorageError> {
         let Some(copy) = &self.copy else {
             return Ok(None);
@@ -99,7 +105,8 @@ impl Kept {
     }
 }
 
-/// Calls `write` for a missing note. A directory that somebody has emptied stays empty, so that the server can begin anew.
+/// Calls `write` for a missing note. A directory that somebody has emptied stays empty, so that the
+/// server can begin anew.
 pub(crate) fn restore(
     dir: &Dir,
     name: &str,

@@ -1,7 +1,8 @@
 //! The last transaction of each closed log file, in a small file of our own beside the log.
 //!
-//! Within an epoch zxids are consecutive, so a missing transaction leaves a gap. At the end of an epoch it does not:
-//! only this list shows that an epoch's last transactions, or a whole file, are missing.
+//! Within an epoch zxids are consecutive, so a missing transaction leaves a gap. At the end of an
+//! epoch it does not: only this list shows that an epoch's last transactions, or a whole file, are
+//! missing.
 
 use node_core::zxid::Zxid;
 
@@ -68,8 +69,9 @@ fn rewrite(dir: &Dir, change: impl FnOnce(&mut Vec<End>)) -> Result<(), StorageE
     dir.replace(&dir.join(FILE), text.as_bytes())
 }
 
-/// Notes that these files are no longer written. If a file is noted twice, the later end counts. Of the files that
-/// are gone, only the newest are remembered: each start checks whether a snapshot holds what was in them.
+/// Notes that these files are no longer written. If a file is noted twice, the later end counts. Of
+/// the files that are gone, only the newest are remembered: each start checks whether a snapshot
+/// holds what was in them.
 pub(crate) fn add(dir: &Dir, ended: &[End]) -> Result<(), StorageError> {
     if ended.is_empty() {
         return Ok(());
@@ -92,8 +94,8 @@ pub(crate) fn add(dir: &Dir, ended: &[End]) -> Result<(), StorageError> {
     })
 }
 
-/// Finds the ends of files that came without a list, from a backup or from Apache's server. Leaves out the newest file,
-/// and those that no recovery from the snapshot of `base` reads.
+/// Finds the ends of files that came without a list, from a backup or from Apache's server. Leaves
+/// out the newest file, and those that no recovery from the snapshot of `base` reads.
 pub(crate) fn unlisted(dir: &Dir, base: Zxid) -> Result<Vec<End>, StorageError> {
     let (listed, files) = (read(dir)?, dirs::log_files(dir)?);
     let mut ends = Vec::new();
@@ -115,8 +117,8 @@ pub(crate) fn unlisted(dir: &Dir, base: Zxid) -> Result<Vec<End>, StorageError> 
     Ok(ends)
 }
 
-/// Prepares the list for the removal of everything after `last` from the log. The file that holds `last` stays in the
-/// list, so that its loss is noticed.
+/// Prepares the list for the removal of everything after `last` from the log. The file that holds
+/// `last` stays in the list, so that its loss is noticed.
 pub(crate) fn cut(dir: &Dir, last: Zxid) -> Result<(), StorageError> {
     rewrite(dir, |ends| {
         ends.retain(|end| end.first <= last);
@@ -157,7 +159,8 @@ mod tests {
     use crate::disk::files::FileSystem;
     use crate::disk::simulated::SimDisk;
 
-    /// Found by the simulator: a log that had lost the end of an epoch, together with this list, counted as whole.
+    /// Found by the simulator: a log that had lost the end of an epoch, together with this list,
+    /// counted as whole.
     #[test]
     fn a_list_that_cannot_be_read_is_damage_and_none_is_none() {
         let disk = SimDisk::new();

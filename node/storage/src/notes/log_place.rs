@@ -1,8 +1,10 @@
-//! The link between a log and its snapshots. Each can be on a disk of its own, and such a disk can be lost, not
-//! mounted for a while, or another server's. Then each half is whole, but together they are incomplete.
+//! The link between a log and its snapshots. Each can be on a disk of its own, and such a disk can
+//! be lost, not mounted for a while, or another server's. Then each half is whole, but together
+//! they are incomplete.
 //!
-//! So there is a note of the same name beside each half, with a random number that was drawn when the history began.
-//! The log's note may be missing without harm, because the write count in its marks identifies the log, too.
+//! So there is a note of the same name beside each half, with a random number that was drawn when
+//! the history began. The log's note may be missing without harm, because the write count in its
+//! marks identifies the log, too.
 
 use std::hash::{BuildHasher, RandomState};
 
@@ -22,7 +24,8 @@ pub(crate) const INCOMPLETE: &str = "This history is not complete yet.\n";
 pub(crate) struct Link {
     /// The random number, which is the same for log and snapshots of one history.
     pub(crate) pair: u64,
-    /// The write count of the marks at the last start; zero if it is unknown, or if there is only one directory.
+    /// The write count of the marks at the last start; zero if it is unknown, or if there is only
+    /// one directory.
     pub(crate) write_count: u64,
 }
 
@@ -56,8 +59,9 @@ impl Link {
     }
 }
 
-/// Notes again that there was a log, if all files were removed while this server runs. Otherwise its next snapshot would pass
-/// for a backup, though it may lack acknowledged writes. Called once the snapshot's file exists, so that a later removal takes it.
+/// Notes again that there was a log, if all files were removed while this server runs. Otherwise
+/// its next snapshot would pass for a backup, though it may lack acknowledged writes. Called once
+/// the snapshot's file exists, so that a later removal takes it.
 pub fn renew(dirs: &DataDirs) -> Result<(), StorageError> {
     let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
     if snap_dir.content(FILE)?.is_some()
@@ -76,7 +80,8 @@ pub(crate) fn read_pair(dir: &Dir, name: &str) -> Result<Option<u64>, StorageErr
     Ok(Link::find(&note).map(|link| link.pair))
 }
 
-/// Notes that the history is complete, before the not-voting note is removed. This needs no room on the disk.
+/// Notes that the history is complete, before the not-voting note is removed. This needs no room on
+/// the disk.
 pub(crate) fn complete(dirs: &DataDirs) -> Result<(), StorageError> {
     for dir in [dirs.log_dir(), dirs.snap_dir()] {
         let note = dir.content(FILE)?.unwrap_or_default();
@@ -87,7 +92,8 @@ pub(crate) fn complete(dirs: &DataDirs) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Removes both notes, the log's first: on its own, it would mean that the log was used without these snapshots.
+/// Removes both notes, the log's first: on its own, it would mean that the log was used without
+/// these snapshots.
 pub(crate) fn remove(dirs: &DataDirs) -> Result<(), StorageError> {
     dirs.log_dir().discard(FILE)?;
     dirs.snap_dir().discard(FILE)

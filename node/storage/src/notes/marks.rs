@@ -1,10 +1,11 @@
-//! A record of what is on stable storage, in a small file of our own beside the log: how far the log was flushed, and
-//! both epochs. Apache's formats cannot tell a complete log from one whose end is lost. This record can.
+//! A record of what is on stable storage, in a small file of our own beside the log: how far the
+//! log was flushed, and both epochs. Apache's formats cannot tell a complete log from one whose end
+//! is lost. This record can.
 //!
-//! The file never claims too much, because a mark is written after the flush that it speaks of. It may claim too
-//! little, because the log's mark is not flushed by itself while the log grows. Every mark is written to two
-//! places. Each is smaller than a sector, so an interrupted write leaves the other one intact. Apache's server does not
-//! know the file and leaves it alone.
+//! The file never claims too much, because a mark is written after the flush that it speaks of. It
+//! may claim too little, because the log's mark is not flushed by itself while the log grows. Every
+//! mark is written to two places. Each is smaller than a sector, so an interrupted write leaves the
+//! other one intact. Apache's server does not know the file and leaves it alone.
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
@@ -50,14 +51,16 @@ pub struct Known {
     pub accepted: Epoch,
     /// The current epoch that was saved.
     pub current: Epoch,
-    /// Oldest snapshot from which a recovery is complete. With an earlier one transactions would be missing: either
-    /// this snapshot replaced the history, or the log was not flushed up to it when the power failed.
+    /// Oldest snapshot from which a recovery is complete. With an earlier one transactions would be
+    /// missing: either this snapshot replaced the history, or the log was not flushed up to it when
+    /// the power failed.
     pub base: Zxid,
     /// The snapshot that is about to replace the whole history, if there is one.
     pub installing: Option<Zxid>,
     /// True if the list of closed log files was written.
     pub has_ends: bool,
-    /// True if this server has only appended to the log since `flushed`, to files whose headers record their flushes.
+    /// True if this server has only appended to the log since `flushed`, to files whose headers
+    /// record their flushes.
     pub records_flushes: bool,
     /// True if the log file that holds `flushed` is known to record its flushes, too.
     pub is_file_ours: bool,
@@ -90,7 +93,8 @@ struct Inner {
     known: Known,
     /// The content that was written last.
     written: Known,
-    /// The next write count. It starts at a random number, so it also tells the marks of different logs apart.
+    /// The next write count. It starts at a random number, so it also tells the marks of different
+    /// logs apart.
     count: u64,
     is_history_whole: bool,
 }
@@ -167,7 +171,8 @@ fn encode(count: u64, known: Known) -> Vec<u8> {
     let flags = bit(known.has_ends, HAS_ENDS)
         | bit(known.records_flushes, RECORDS_FLUSHES)
         | bit(known.is_file_ours, IS_FILE_OURS);
-    // After a rollback, release `fd1aefd` takes flags in the magic number for damage. But it ignores a negative last field.
+    // After a rollback, release `fd1aefd` takes flags in the magic number for damage. But it
+    // ignores a negative last field.
     let (magic, installing) = match known.installing {
         Some(zxid) => (MAGIC | flags, zxid.0.cast_unsigned()),
         None => (MAGIC, !flags),
@@ -195,8 +200,8 @@ pub fn sum(bytes: &[u8]) -> u64 {
 }
 
 impl Marks {
-    /// Opens the file, and writes and flushes `known`. A whole file is overwritten in place, because there may be no
-    /// room for a new one.
+    /// Opens the file, and writes and flushes `known`. A whole file is overwritten in place,
+    /// because there may be no room for a new one.
     pub fn create(dir: &Dir, known: Known) -> Result<Self, StorageError> {
         let path = dir.join(FILE);
         let old = dir.content(FILE)?.unwrap_or_default();
@@ -221,7 +226,8 @@ impl Marks {
         Ok(Self(Arc::new(Mutex::new(inner))))
     }
 
-    /// Tells those who [restore removed notes](super::keeper) that there is no not-voting note. It is not saved.
+    /// Tells those who [restore removed notes](super::keeper) that there is no not-voting note. It
+    /// is not saved.
     pub fn set_history_whole(&self) {
         self.0.lock().is_history_whole = true;
     }
@@ -251,20 +257,23 @@ impl Marks {
         self.0.lock().count.saturating_sub(2)
     }
 
-    /// Notes that the log is on stable storage up to `zxid`. Nothing is written before [`write`](Self::write).
+    /// Notes that the log is on stable storage up to `zxid`. Nothing is written before
+    /// [`write`](Self::write).
     pub fn flushed(&self, zxid: Zxid) {
         let mut inner = self.0.lock();
         inner.known.flushed = inner.known.flushed.max(zxid);
     }
 
-    /// Like [`flushed`](Self::flushed), for a file that this server has written and that records its flushes.
+    /// Like [`flushed`](Self::flushed), for a file that this server has written and that records
+    /// its flushes.
     pub(crate) fn appended(&self, zxid: Zxid) {
         let mut inner = self.0.lock();
         inner.known.flushed = inner.known.flushed.max(zxid);
         inner.known.is_file_ours = true;
     }
 
-    /// Notes that the list of closed log files is on stable storage. Nothing is written before [`write`](Self::write).
+    /// Notes that the list of closed log files is on stable storage. Nothing is written before
+    /// [`write`](Self::write).
     pub(crate) fn listed_ends(&self) {
         self.0.lock().known.has_ends = true;
     }
@@ -289,7 +298,8 @@ impl Marks {
         inner.flush()
     }
 
-    /// Notes that everything after `zxid` is about to be removed. The note is on stable storage when this returns.
+    /// Notes that everything after `zxid` is about to be removed. The note is on stable storage
+    /// when this returns.
     pub fn cut(&self, zxid: Zxid) -> Result<(), StorageError> {
         let mut inner = self.0.lock();
         inner.known.flushed = inner.known.flushed.min(zxid);
@@ -297,8 +307,8 @@ impl Marks {
         inner.flush()
     }
 
-    /// Notes that the snapshot of `zxid` is about to replace the whole history. The note is on stable storage when
-    /// this returns, and from then on a restart uses that snapshot.
+    /// Notes that the snapshot of `zxid` is about to replace the whole history. The note is on
+    /// stable storage when this returns, and from then on a restart uses that snapshot.
     pub fn begin_install(&self, zxid: Zxid) -> Result<(), StorageError> {
         let mut inner = self.0.lock();
         inner.known.flushed = zxid;

@@ -1,6 +1,7 @@
 //! The note that a server's tree differs from its leader's, beside the snapshots.
 //!
-//! It keeps the alert firing after a restart. No start and no repair goes by it, so it does no harm if it is lost or stale.
+//! It keeps the alert firing after a restart. No start and no repair goes by it, so it does no harm
+//! if it is lost or stale.
 
 use crate::StorageError;
 use crate::disk::files::Dir;

@@ -1,4 +1,5 @@
-//! The small files beside log and snapshots: their formats, and how they are written. The start judges them.
+//! The small files beside log and snapshots: their formats, and how they are written. The start
+//! judges them.
 
 pub mod epoch;
 pub mod initialize;

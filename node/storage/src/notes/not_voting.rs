@@ -1,7 +1,8 @@
 //! The note that a server's history cannot be trusted, and the handling of such a server's files.
 //!
-//! The note is written before the first file is touched, and removed once a leader's history is on stable storage. As
-//! long as it exists, the server does not vote, and nothing in the directory was ever acknowledged.
+//! The note is written before the first file is touched, and removed once a leader's history is on
+//! stable storage. As long as it exists, the server does not vote, and nothing in the directory was
+//! ever acknowledged.
 
 use crate::StorageError;
 use crate::disk::dirs::{self, DataDirs};
@@ -15,7 +16,8 @@ pub const FILE: &str = super::NOT_VOTING;
 /// Prefix of a damaged file that is kept.
 pub const ASIDE: &str = "damaged.";
 
-/// Name of a `log-place` that was set aside. As long as it exists, the files beside it may be [taken back](take_back).
+/// Name of a `log-place` that was set aside. As long as it exists, the files beside it may be
+/// [taken back](take_back).
 pub(crate) const PLACE_ASIDE: &str = "damaged.zookeeper-node.log-place";
 
 /// Name of the note after a leader has repaired the damage.
@@ -58,7 +60,8 @@ impl NotVoting {
     }
 }
 
-/// Reads the note. An unreadable one counts as [`NotVoting::SettingAside`], so that nothing is trusted.
+/// Reads the note. An unreadable one counts as [`NotVoting::SettingAside`], so that nothing is
+/// trusted.
 pub fn read(dirs: &DataDirs) -> Result<Option<NotVoting>, StorageError> {
     let Some(content) = dirs.snap_dir().content(FILE)? else {
         return Ok(None);
@@ -75,8 +78,9 @@ pub fn read(dirs: &DataDirs) -> Result<Option<NotVoting>, StorageError> {
     Ok(Some(note))
 }
 
-/// Writes the note durably, with the reason for a person. Files that are written from now on belong to it. So there
-/// may be no earlier files that would pass for a backup, unless they are being set aside or taken back.
+/// Writes the note durably, with the reason for a person. Files that are written from now on belong
+/// to it. So there may be no earlier files that would pass for a backup, unless they are being set
+/// aside or taken back.
 pub(crate) fn write(dirs: &DataDirs, note: NotVoting, why: &str) -> Result<(), StorageError> {
     let text = format!(
         "{}\n{why}\nThis server does not vote until a leader has sent it everything. It then removes this file.\n{}",
@@ -87,8 +91,9 @@ pub(crate) fn write(dirs: &DataDirs, note: NotVoting, why: &str) -> Result<(), S
         .replace(&dirs.snap_dir().join(FILE), text.as_bytes())
 }
 
-/// Notes that a leader has sent everything. Files that were set aside stay for anyone who wants to look at them. The
-/// note stays beside them under another name: it shows that they may be removed when there is new damage.
+/// Notes that a leader has sent everything. Files that were set aside stay for anyone who wants to
+/// look at them. The note stays beside them under another name: it shows that they may be removed
+/// when there is new damage.
 pub(crate) fn settle(dirs: &DataDirs) -> Result<(), StorageError> {
     forbid_taking_back(dirs)?;
     let dir = dirs.snap_dir();
@@ -101,14 +106,15 @@ pub(crate) fn settle(dirs: &DataDirs) -> Result<(), StorageError> {
     remove(dirs)
 }
 
-/// Removes the pair number of the files that were set aside, because others rely on what this server has got since.
+/// Removes the pair number of the files that were set aside, because others rely on what this
+/// server has got since.
 pub(crate) fn forbid_taking_back(dirs: &DataDirs) -> Result<(), StorageError> {
     dirs.log_dir().discard(PLACE_ASIDE)?;
     dirs.snap_dir().discard(PLACE_ASIDE)
 }
 
-/// Removes the note, because the history can be trusted. The note of an earlier repair goes first. It may have come with a
-/// backup, and says nothing about the files that were set aside since.
+/// Removes the note, because the history can be trusted. The note of an earlier repair goes first.
+/// It may have come with a backup, and says nothing about the files that were set aside since.
 pub(crate) fn remove(dirs: &DataDirs) -> Result<(), StorageError> {
     dirs.snap_dir().discard(SETTLED)?;
     dirs.snap_dir().discard(FILE)
@@ -137,9 +143,10 @@ fn history(dir: &Dir) -> Result<Vec<String>, StorageError> {
     Ok(names)
 }
 
-/// Keeps the files under other names. Files of an earlier damage are removed if a leader has [repaired](settle) it.
-/// If not, a person may have tried a backup, and these files are all that there is: they get one more prefix, so that
-/// they are not [taken back](take_back) together with the new ones.
+/// Keeps the files under other names. Files of an earlier damage are removed if a leader has
+/// [repaired](settle) it. If not, a person may have tried a backup, and these files are all that
+/// there is: they get one more prefix, so that they are not [taken back](take_back) together with
+/// the new ones.
 pub(crate) fn set_aside(
     dirs: &DataDirs,
     note: Option<NotVoting>,
@@ -148,7 +155,8 @@ pub(crate) fn set_aside(
     let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
     let has_marks = log_dir.has(marks::FILE)?;
     begin_setting_aside(dirs, note, why)?;
-    // Move the marks first. Their absence shows that the log is incomplete, even if a mount later hides the note.
+    // Move the marks first. Their absence shows that the log is incomplete, even if a mount later
+    // hides the note.
     if has_marks {
         keep(log_dir, &prefix(log_dir)?, marks::FILE)?;
         log_dir.sync()?;
@@ -177,7 +185,8 @@ pub(crate) fn begin_setting_aside(
     let has_marks = log_dir.has(marks::FILE)?;
     if note.is_none() {
         let is_settled = snap_dir.has(SETTLED)?;
-        // A log without marks may have been set aside after that repair, while the disk of the snapshots was missing.
+        // A log without marks may have been set aside after that repair, while the disk of the
+        // snapshots was missing.
         for (dir, is_settled) in [(snap_dir, is_settled), (log_dir, is_settled && has_marks)] {
             for kept in dir.names()? {
                 match kept.strip_prefix(ASIDE) {
@@ -194,13 +203,14 @@ pub(crate) fn begin_setting_aside(
     Ok(())
 }
 
-/// Prefix for files that are set aside now. It is doubled if earlier ones may still be [taken back](take_back), so that
-/// two histories are not mixed then.
+/// Prefix for files that are set aside now. It is doubled if earlier ones may still be [taken
+/// back](take_back), so that two histories are not mixed then.
 fn prefix(dir: &Dir) -> Result<String, StorageError> {
     Ok(ASIDE.repeat(if dir.has(PLACE_ASIDE)? { 2 } else { 1 }))
 }
 
-/// Renames a file so that it no longer counts, by putting `word` before its name. The caller flushes the directory.
+/// Renames a file so that it no longer counts, by putting `word` before its name. The caller
+/// flushes the directory.
 pub(crate) fn keep(dir: &Dir, word: &str, name: &str) -> Result<(), StorageError> {
     let names = dir.names()?;
     let mut kept = format!("{word}{name}");
@@ -210,8 +220,8 @@ pub(crate) fn keep(dir: &Dir, word: &str, name: &str) -> Result<(), StorageError
     dir.rename(&dir.join(name), &dir.join(kept))
 }
 
-/// Restores the half that was set aside because the other half's disk was missing. That disk is back, and nobody has
-/// relied on this server since.
+/// Restores the half that was set aside because the other half's disk was missing. That disk is
+/// back, and nobody has relied on this server since.
 pub(crate) fn take_back(
     dirs: &DataDirs,
     note: Option<NotVoting>,
@@ -222,7 +232,8 @@ pub(crate) fn take_back(
         Half::Log => dirs.log_dir(),
     };
     if note != Some(NotVoting::TakingBack(half)) {
-        // Nothing tells if these come from an unfinished repair, or from a backup that a person has put there.
+        // Nothing tells if these come from an unfinished repair, or from a backup that a person has
+        // put there.
         for name in history(dir)? {
             if name.starts_with(dirs::LOG) || name.starts_with(dirs::SNAPSHOT) {
                 keep(dir, &prefix(dir)?, &name)?;

@@ -1,8 +1,9 @@
-//! The note since when a server has run standalone, in a small file of our own beside the snapshots.
+//! The note since when a server has run standalone, in a small file of our own beside the
+//! snapshots.
 //!
-//! A standalone server gives its transactions zxids that an ensemble gives to other transactions. That matters when
-//! its `zoo.cfg` names other servers again: it may have been started without its list only for a while, by a package
-//! for example, and the others went on.
+//! A standalone server gives its transactions zxids that an ensemble gives to other transactions.
+//! That matters when its `zoo.cfg` names other servers again: it may have been started without its
+//! list only for a while, by a package for example, and the others went on.
 
 use node_core::zxid::{Epoch, Zxid};
 
@@ -13,14 +14,16 @@ use crate::notes::{Note, marks};
 /// The name of the file, in the snapshots' directory.
 pub const FILE: &str = "zookeeper-node.alone";
 
-/// Prefix of a standalone server's files, kept when others have begun an ensemble without its data. No other server
-/// has a copy, so these files stay until a person removes them.
+/// Prefix of a standalone server's files, kept when others have begun an ensemble without its data.
+/// No other server has a copy, so these files stay until a person removes them.
 pub const KEPT: &str = "alone.";
 
-/// Prefix of the line with the zxid at which the history ended when the server first ran standalone.
+/// Prefix of the line with the zxid at which the history ended when the server first ran
+/// standalone.
 const SINCE: &str = "since ";
 
-/// Line for a former member whose zxid does not show that, because its log had nothing of the ensemble yet.
+/// Line for a former member whose zxid does not show that, because its log had nothing of the
+/// ensemble yet.
 const MEMBER: &str = "It was a member of an ensemble before.\n";
 
 /// Content of the note.
@@ -55,7 +58,8 @@ pub(crate) fn find(dirs: &DataDirs) -> Result<Note<Alone>, StorageError> {
     }))
 }
 
-/// Notes that the server runs standalone, with a history that ends at `end` and has the `current` epoch.
+/// Notes that the server runs standalone, with a history that ends at `end` and has the `current`
+/// epoch.
 pub(crate) fn note(
     dirs: &DataDirs,
     old: Note<Alone>,
@@ -80,8 +84,9 @@ pub(crate) fn note(
     let text = format!("{why}\n{}", new.sealed());
     let path = dir.join(FILE);
     match dir.replace(&path, text.as_bytes()) {
-        // A standalone server whose zxid counter has run out has an epoch, too. It must start on a full disk.
-        // An empty note needs no room. It counts as damaged, so a person decides before the data returns to an ensemble.
+        // A standalone server whose zxid counter has run out has an epoch, too. It must start on a
+        // full disk. An empty note needs no room. It counts as damaged, so a person decides before
+        // the data returns to an ensemble.
         Err(error) if error.is_full() && old.is_some() => dir.shorten(&path, 0),
         noted => noted,
     }

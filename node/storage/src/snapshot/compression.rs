@@ -1,4 +1,5 @@
-//! The formats of `snapshot.compression.method`, and their writer. The end of a file's name tells its format.
+//! The formats of `snapshot.compression.method`, and their writer. The end of a file's name tells
+//! its format.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

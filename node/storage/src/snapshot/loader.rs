@@ -1,7 +1,8 @@
 //! Builds the tree of a snapshot on several cores.
 //!
-//! The caller's thread cuts the body into batches, and hands them to the decoders in turn. It takes their results in the same
-//! order, so the tree does not depend on the number of threads. A snapshot of one batch starts none.
+//! The caller's thread cuts the body into batches, and hands them to the decoders in turn. It takes
+//! their results in the same order, so the tree does not depend on the number of threads. A
+//! snapshot of one batch starts none.
 
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::{io, thread};

@@ -1,8 +1,9 @@
-//! Snapshot files (docs/reference/protocol.md §5.5): a header, a body, and seals over everything before them.
+//! Snapshot files (docs/reference/protocol.md §5.5): a header, a body, and seals over everything
+//! before them.
 //!
-//! Callers produce and parse the body (sessions, ACLs and nodes, up to and including the final path "/") in pieces,
-//! so a snapshot is never in memory as a whole. The file gets its name when it is completely on disk, so a crash
-//! never leaves half a snapshot.
+//! Callers produce and parse the body (sessions, ACLs and nodes, up to and including the final path
+//! "/") in pieces, so a snapshot is never in memory as a whole. The file gets its name when it is
+//! completely on disk, so a crash never leaves half a snapshot.
 
 pub(crate) mod body;
 mod compression;
@@ -166,13 +167,15 @@ impl SnapshotWriter {
             .map_err(StorageError::io("write", &self.tmp))
     }
 
-    /// Flushes most of what was written so far, so that [`finish`](Self::finish) has little left to flush.
+    /// Flushes most of what was written so far, so that [`finish`](Self::finish) has little left to
+    /// flush.
     pub fn flush(&self) -> Result<(), StorageError> {
         let file = self.out.get_ref().file();
         file.sync_data().map_err(StorageError::flush(&self.tmp))
     }
 
-    /// Seals the snapshot, flushes it and gives it its name. Returns its path, and its length without compression.
+    /// Seals the snapshot, flushes it and gives it its name. Returns its path, and its length
+    /// without compression.
     pub fn finish(mut self, trailer: SnapshotTrailer) -> Result<(PathBuf, u64), StorageError> {
         let end = self.sealer.finish(trailer);
         self.put(&end)?;
@@ -193,7 +196,8 @@ impl SnapshotWriter {
 impl Drop for SnapshotWriter {
     fn drop(&mut self) {
         if !self.finished {
-            // Without its final name nothing will ever read the file, and the next snapshot overwrites it.
+            // Without its final name nothing will ever read the file, and the next snapshot
+            // overwrites it.
             let _ = self.dir.remove(&self.tmp);
         }
     }
@@ -206,8 +210,8 @@ pub(crate) fn new_path(dir: &Dir, zxid: Zxid) -> PathBuf {
     PathBuf::from(path)
 }
 
-/// Fails unless the snapshot that is being installed is whole, under its first or its final name. The old history is
-/// about to be removed in its favour.
+/// Fails unless the snapshot that is being installed is whole, under its first or its final name.
+/// The old history is about to be removed in its favour.
 pub(crate) fn check_new(
     dir: &Dir,
     zxid: Zxid,
@@ -305,10 +309,11 @@ pub fn load_newest<B: SnapshotBody>(
     }
 }
 
-/// Checks that a snapshot holds at least what its name says. Apache's can hold more, because they are written while
-/// the tree changes.
+/// Checks that a snapshot holds at least what its name says. Apache's can hold more, because they
+/// are written while the tree changes.
 fn check_name(file: &DataFile, trailer: SnapshotTrailer) -> Result<SnapshotTrailer, StorageError> {
-    // Apache's digest has the zxid 0 until the tree changes, and does not move to the beginning of an epoch.
+    // Apache's digest has the zxid 0 until the tree changes, and does not move to the beginning of
+    // an epoch.
     let of_digest = trailer.digest.map(|(zxid, _)| zxid);
     let of_digest = of_digest.filter(|zxid| *zxid > Zxid::ZERO && file.zxid.counter() != 0);
     match trailer
@@ -342,12 +347,14 @@ pub fn read_from(
     SealedReader::new(name, input).read(body)
 }
 
-/// Checks the last seal, which covers the whole file. Does not parse the body, so it needs no memory for a tree.
+/// Checks the last seal, which covers the whole file. Does not parse the body, so it needs no
+/// memory for a tree.
 pub fn check_sum(dir: &Dir, path: &Path) -> Result<(), StorageError> {
     checked_len(dir, path).map(drop)
 }
 
-/// Checks a file likewise, and opens it. Returns its length and its content, both without compression.
+/// Checks a file likewise, and opens it. Returns its length and its content, both without
+/// compression.
 pub fn open_checked(dir: &Dir, path: &Path) -> Result<(u64, Box<dyn Read + Send>), StorageError> {
     Ok((checked_len(dir, path)?, uncompressed(path, dir.read(path)?)))
 }
@@ -505,7 +512,8 @@ impl<'a> SealedReader<'a> {
     }
 }
 
-/// Checks that a file can be a whole snapshot, by a glance at its beginning and its end, as Apache does.
+/// Checks that a file can be a whole snapshot, by a glance at its beginning and its end, as Apache
+/// does.
 fn check_plausible(dir: &Dir, path: &Path) -> Result<(), StorageError> {
     let glance = || -> io::Result<(Vec<u8>, Vec<u8>)> {
         let mut file = Stream::new(dir.files().open_read(path)?);

@@ -1,4 +1,5 @@
-//! Removes snapshots and log files that no recovery needs any more (docs/reference/protocol.md §5.7).
+//! Removes snapshots and log files that no recovery needs any more (docs/reference/protocol.md
+//! §5.7).
 
 use std::path::PathBuf;
 
@@ -10,8 +11,9 @@ use crate::{StorageError, snapshot};
 /// Minimum number of snapshots to keep, because the newest may turn out to be broken.
 pub const SNAPSHOTS_MIN: usize = 3;
 
-/// Keeps the newest `keep` snapshots that look whole, and every log file that a recovery from the oldest of them can
-/// need. Removes nothing if all of those snapshots are damaged. Returns the removed files.
+/// Keeps the newest `keep` snapshots that look whole, and every log file that a recovery from the
+/// oldest of them can need. Removes nothing if all of those snapshots are damaged. Returns the
+/// removed files.
 pub fn purge(dirs: &DataDirs, keep: usize) -> Result<Vec<PathBuf>, StorageError> {
     let keep = keep.max(SNAPSHOTS_MIN);
     // This takes long, so the files to remove are chosen afterwards.

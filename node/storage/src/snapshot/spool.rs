@@ -1,5 +1,6 @@
-//! A leader's snapshot on its way to a learner's memory. The learner keeps its own tree until all has arrived, and may have no room for two.
-//! The leader puts here what it must read from its tree before the link takes it.
+//! A leader's snapshot on its way to a learner's memory. The learner keeps its own tree until all
+//! has arrived, and may have no room for two. The leader puts here what it must read from its tree
+//! before the link takes it.
 
 use std::io::{Read, Seek, Write};
 use std::path::PathBuf;
@@ -14,7 +15,8 @@ use crate::disk::files::{Dir, Open, Stream};
 use crate::free_memory::Pace;
 use crate::{StorageError, huge_pages};
 
-/// A snapshot's body in a file without a name, so that nothing is left of it however the process ends.
+/// A snapshot's body in a file without a name, so that nothing is left of it however the process
+/// ends.
 #[derive(Debug)]
 pub struct Spool {
     /// For errors.
@@ -42,7 +44,8 @@ impl Spool {
         })
     }
 
-    /// Appends a piece. Flushes after `unflushed_max` bytes, because until then they count against a container's memory limit.
+    /// Appends a piece. Flushes after `unflushed_max` bytes, because until then they count against
+    /// a container's memory limit.
     pub fn write(&mut self, piece: &[u8], unflushed_max: usize) -> Result<(), StorageError> {
         self.writer
             .write_all(piece)

@@ -1,5 +1,5 @@
-//! The stream format of snappy-java ("xerial"), in which Apache writes `.snappy` snapshots: a header, then
-//! blocks, each with its length and raw snappy data.
+//! The stream format of snappy-java ("xerial"), in which Apache writes `.snappy` snapshots: a
+//! header, then blocks, each with its length and raw snappy data.
 
 use std::io::{self, Read, Write};
 

@@ -1,7 +1,9 @@
-//! The start from disk. A [scan] reads, the [verdict] decides, and a [repair] takes one step. Then all begins again.
+//! The start from disk. A [scan] reads, the [verdict] decides, and a [repair] takes one step. Then
+//! all begins again.
 //!
-//! Damage is never repaired by guessing. If other voters can have a good copy, the damaged files are set aside, and the
-//! server does not vote until a leader has sent it everything. If nobody else can have one, the server does not start.
+//! Damage is never repaired by guessing. If other voters can have a good copy, the damaged files
+//! are set aside, and the server does not vote until a leader has sent it everything. If nobody
+//! else can have one, the server does not start.
 
 pub mod recovery;
 mod repair;
@@ -49,17 +51,21 @@ pub struct StoreOptions {
     pub autocreate: bool,
     /// True if a log without a snapshot is trusted to begin with the first transaction.
     pub trust_empty_snapshot: bool,
-    /// `db.autocreate`: true if an empty directory means a new server. `None` to find out from the other servers.
+    /// `db.autocreate`: true if an empty directory means a new server. `None` to find out from the
+    /// other servers.
     pub trust_empty: Option<bool>,
     /// True if other servers vote, so that they can have a good copy.
     pub others: bool,
-    /// True if the only voter has not saved the outcome of a reconfiguration, so that others may vote by now.
+    /// True if the only voter has not saved the outcome of a reconfiguration, so that others may
+    /// vote by now.
     pub is_reconfiguring: bool,
-    /// True for a standalone server. A server that is the only member of an ensemble is not standalone.
+    /// True for a standalone server. A server that is the only member of an ensemble is not
+    /// standalone.
     pub is_alone: bool,
     /// Number of transactions at the end of the log that are kept in memory.
     pub recent: usize,
-    /// The most bytes of them. The last one is kept anyway, because it tells this history from others.
+    /// The most bytes of them. The last one is kept anyway, because it tells this history from
+    /// others.
     pub recent_bytes: usize,
     /// Options for building the tree.
     pub tree: TreeOptions,
@@ -89,8 +95,9 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
     run(files.clone(), options, &mut |row| tracing::info!("{row}"))
 }
 
-/// Finds out what [`open`] and the opening of the log would do, without a change or a lock. `tell` gets the label of each
-/// row of the verdict that applies, and any damage that would be set aside. The result's files are only for reading.
+/// Finds out what [`open`] and the opening of the log would do, without a change or a lock. `tell`
+/// gets the label of each row of the verdict that applies, and any damage that would be set aside.
+/// The result's files are only for reading.
 pub fn check(
     files: Arc<dyn FileSystem>,
     options: &StoreOptions,
@@ -158,7 +165,8 @@ fn run(
     Err(StorageError::io("repair", data_dir)(why))
 }
 
-/// Prepares the directories of a server that begins to keep data. Nothing in them counts until a snapshot is installed.
+/// Prepares the directories of a server that begins to keep data. Nothing in them counts until a
+/// snapshot is installed.
 pub fn empty(dirs: &DataDirs) -> Result<(Marks, EpochFiles), StorageError> {
     let why = "This server has only begun to keep its data.";
     repair::take(&Scan::read(dirs)?, Step::SettleSnapshots, why)?;

@@ -1,6 +1,8 @@
-//! Recovery from disk (docs/reference/protocol.md §5.6): the newest whole snapshot, then the log after it.
+//! Recovery from disk (docs/reference/protocol.md §5.6): the newest whole snapshot, then the log
+//! after it.
 //!
-//! The snapshot's parser becomes the tree into which the log is replayed. So [`load`] and [`replay`] are two steps.
+//! The snapshot's parser becomes the tree into which the log is replayed. So [`load`] and
+//! [`replay`] are two steps.
 
 use std::time::Duration;
 
@@ -22,7 +24,8 @@ pub enum Start<B> {
     Snapshot(Loaded<B>),
     /// Neither a snapshot nor a log: a new server.
     Empty,
-    /// A log without a snapshot, trusted to begin with the first transaction (`snapshot.trust.empty`).
+    /// A log without a snapshot, trusted to begin with the first transaction
+    /// (`snapshot.trust.empty`).
     LogOnly,
 }
 
@@ -37,7 +40,8 @@ impl<B> Start<B> {
     }
 }
 
-/// Loads the newest whole snapshot into a `fresh` body. A log without a finished snapshot is an error unless `trust_empty`.
+/// Loads the newest whole snapshot into a `fresh` body. A log without a finished snapshot is an
+/// error unless `trust_empty`.
 pub fn load<B: SnapshotBody>(
     dirs: &DataDirs,
     trust_empty: bool,
@@ -67,8 +71,9 @@ pub fn load<B: SnapshotBody>(
     }
 }
 
-/// True if no snapshot was finished, and the log begins like that of a new server or ensemble. People leave
-/// `snapshot.trust.empty` on for years, so it must not pass over a snapshot that holds what a purge took from the log.
+/// True if no snapshot was finished, and the log begins like that of a new server or ensemble.
+/// People leave `snapshot.trust.empty` on for years, so it must not pass over a snapshot that holds
+/// what a purge took from the log.
 fn may_log_suffice(dirs: &DataDirs) -> Result<bool, StorageError> {
     let first = dirs::log_files(dirs.log_dir())?
         .first()
@@ -99,8 +104,9 @@ pub struct Effort {
     pub log_bytes: u64,
 }
 
-/// The transaction with this zxid, if the log holds it. If it does not, only the snapshot has what the log lacks up to
-/// there. Commits do not wait for this server's own log, so a snapshot can be ahead of it when the power fails.
+/// The transaction with this zxid, if the log holds it. If it does not, only the snapshot has what
+/// the log lacks up to there. Commits do not wait for this server's own log, so a snapshot can be
+/// ahead of it when the power fails.
 pub(crate) fn logged(log_dir: &Dir, zxid: Zxid) -> Result<Option<Proposal>, StorageError> {
     let first = LogReader::open(log_dir, zxid)?.next().transpose()?;
     Ok(first.filter(|record| record.zxid == zxid).map(proposal))
@@ -110,8 +116,8 @@ fn proposal(LogRecord { zxid, txn, .. }: LogRecord) -> Proposal {
     Proposal { zxid, data: txn }
 }
 
-/// The transactions from `from` on, for a learner. They end at the first that cannot be read: the log may be purged
-/// meanwhile, and the learner can have a snapshot instead.
+/// The transactions from `from` on, for a learner. They end at the first that cannot be read: the
+/// log may be purged meanwhile, and the learner can have a snapshot instead.
 pub fn records(log_dir: &Dir, from: Zxid) -> impl Iterator<Item = Proposal> + use<> {
     let unreadable = |error| tracing::warn!(%error, "cannot read the log for a learner, which cannot catch up from it; check the disk");
     let log = LogReader::open(log_dir, from).map_err(unreadable);
@@ -120,8 +126,8 @@ pub fn records(log_dir: &Dir, from: Zxid) -> impl Iterator<Item = Proposal> + us
     records.map(proposal)
 }
 
-/// Feeds every transaction after `after` to `apply`, in order. A gap is an error, because acknowledged transactions
-/// would be missing.
+/// Feeds every transaction after `after` to `apply`, in order. A gap is an error, because
+/// acknowledged transactions would be missing.
 pub fn replay(
     log_dir: &Dir,
     after: Zxid,

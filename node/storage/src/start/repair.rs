@@ -1,4 +1,5 @@
-//! Carries out a verdict. Only this part of a start writes, in an order that lets the power fail at any point.
+//! Carries out a verdict. Only this part of a start writes, in an order that lets the power fail at
+//! any point.
 
 use node_core::peer::history_state::HistoryState;
 use node_core::replica::Replica;
@@ -101,7 +102,8 @@ pub(super) fn resume(
     for name in scan.snapshots_with(".new") {
         snap_dir.remove(&snap_dir.join(name))?;
     }
-    // This comes before the marks. With them and without it, an unused server would pass for a member.
+    // This comes before the marks. With them and without it, an unused server would pass for a
+    // member.
     if options.is_alone {
         standalone::note(dirs, scan.alone, whole.end, whole.known.current)?;
     }
@@ -141,8 +143,9 @@ pub(super) fn begin(
     Ok(notes)
 }
 
-/// Writes the marks, each `log-place`, and the epoch files, for a log that ends with `last`. The marks do not claim that end:
-/// it may not be on stable storage until the log is opened for writing.
+/// Writes the marks, each `log-place`, and the epoch files, for a log that ends with `last`. The
+/// marks do not claim that end: it may not be on stable storage until the log is opened for
+/// writing.
 pub(super) fn write_notes(
     scan: &Scan<'_>,
     known: Known,
@@ -152,7 +155,8 @@ pub(super) fn write_notes(
     let mut link = Link::new(log.pair().or(snap.pair()).or(scan.begun));
     let has_left_marks = scan.known().is_none() && snap.pair().is_some();
     if has_left_marks {
-        // New marks count their writes anew. So only a new number can show that the log's old directory has an older copy.
+        // New marks count their writes anew. So only a new number can show that the log's old
+        // directory has an older copy.
         link = Link::new(log.pair());
         // This note names no directory. After a crash, the marks would count as lost there.
         let path = snap.dir.join(log_place::FILE);
@@ -165,7 +169,8 @@ pub(super) fn write_notes(
     }
     let incomplete = scan.not_voting.map_or("", |_| log_place::INCOMPLETE);
     let text = (link.note(scan.dirs) + incomplete).into_bytes();
-    // The log's note comes last. On its own, it would mean that the log was used without these snapshots.
+    // The log's note comes last. On its own, it would mean that the log was used without these
+    // snapshots.
     let sides = [snap].into_iter().chain(scan.are_apart.then_some(log));
     for side in sides.filter(|side| has_left_marks || side.place.as_ref() != Some(&text)) {
         match side.dir.replace(&side.dir.join(log_place::FILE), &text) {
@@ -207,16 +212,19 @@ fn move_notes_to_log(dirs: &DataDirs) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Removes the notes about files that an Apache server has changed. The marks go last, because they show the change.
+/// Removes the notes about files that an Apache server has changed. The marks go last, because they
+/// show the change.
 fn take_over(scan: &Scan<'_>, mut known: Known) -> Result<(), StorageError> {
     // After a crash, the list of ends must not count as lost.
     known.has_ends = false;
     Marks::create(scan.log.dir, known)?;
-    // A member's note stays. Apache's leaders compare only zxids, so they may have left its standalone writes in the log.
+    // A member's note stays. Apache's leaders compare only zxids, so they may have left its
+    // standalone writes in the log.
     if matches!(scan.alone, Note::Whole(alone) if !alone.was_member()) {
         scan.snap.dir.discard(standalone::FILE)?;
     }
-    // The note of a finished repair stays. Without it, files that were set aside beside the log would show a missing disk.
+    // The note of a finished repair stays. Without it, files that were set aside beside the log
+    // would show a missing disk.
     if scan.not_voting.is_some() {
         not_voting::remove(scan.dirs)?;
     }
@@ -225,7 +233,8 @@ fn take_over(scan: &Scan<'_>, mut known: Known) -> Result<(), StorageError> {
     scan.log.dir.discard(marks::FILE)
 }
 
-/// Removes the file `initialize`. The note takes its place first, so that it still counts after a crash or on a full disk.
+/// Removes the file `initialize`. The note takes its place first, so that it still counts after a
+/// crash or on a full disk.
 fn take_declaration(dirs: &DataDirs, note: Option<NotVoting>) -> Result<(), StorageError> {
     if note == Some(NotVoting::Empty) {
         not_voting::write(dirs, NotVoting::New, "This server was declared new.")?;

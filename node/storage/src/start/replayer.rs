@@ -1,4 +1,5 @@
-//! Applies a long log on a second thread, while the caller reads, checks and decodes it. A short log starts no thread.
+//! Applies a long log on a second thread, while the caller reads, checks and decodes it. A short
+//! log starts no thread.
 
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread::{self, Scope};
@@ -28,7 +29,8 @@ pub(super) struct Replayer<'scope, 'env> {
 
 enum Thread {
     Unstarted,
-    /// It sends the batches back, because memory is freed fastest by the thread that has allocated it.
+    /// It sends the batches back, because memory is freed fastest by the thread that has allocated
+    /// it.
     Running(SyncSender<Batch>, Receiver<Batch>),
     Refused,
 }

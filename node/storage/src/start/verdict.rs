@@ -1,6 +1,7 @@
 //! Decides what a start does next, from a scan alone. It touches no file.
 //!
-//! The first row that fits applies. Its label goes to the log, and `zookeeper-node check` prints it.
+//! The first row that fits applies. Its label goes to the log, and `zookeeper-node check` prints
+//! it.
 
 use node_core::peer::history_state::HistoryState;
 use node_core::zxid::Zxid;
@@ -53,7 +54,8 @@ pub(super) fn verdict(found: &Scan<'_>, history: History, options: &StoreOptions
     let [snap_dir, log_dir] = [found.snap.dir, found.log.dir].map(|dir| dir.path().to_owned());
     let has_apache_joined = found.epochs.has_apache_joined();
     match (found.not_voting, history) {
-        // Which files belong together? A backup comes first: it can have the same origin as files that were set aside.
+        // Which files belong together? A backup comes first: it can have the same origin as files
+        // that were set aside.
         _ if found.snapshots_with(".tmp").next().is_some() || !found.used_by_apache.is_empty() =>
             ("a snapshot was not finished: remove it, unless Apache's server may have used it", Repair(Step::SettleSnapshots)),
         (Some(Empty | Lost), _) if found.has_backup() =>
@@ -73,7 +75,8 @@ pub(super) fn verdict(found: &Scan<'_>, history: History, options: &StoreOptions
         _ if found.are_apart && found.snap.has(marks::FILE) =>
             ("the log has got a directory of its own: move its notes there", Repair(Step::MoveNotesToLog)),
 
-        // Is the history whole? Apache's server ignores the not-voting note, so what it wrote counts even then.
+        // Is the history whole? Apache's server ignores the not-voting note, so what it wrote
+        // counts even then.
         (note, History::Unread) if found.is_apaches() || (note.is_none() && found.has_files()) =>
             ("there is data: read the snapshot and the log", Read),
         (_, History::TruncatedByApache(truncation)) =>
@@ -143,7 +146,8 @@ fn on_whole(found: &Scan<'_>, whole: Box<Whole>, options: &StoreOptions) -> Row 
             ("this member may have written standalone: refuse to start", Refuse(StorageError::AloneNoteDamaged { note })),
         Note::Whole(alone) if is_member && alone.was_member() && alone.since < end =>
             ("this member has written standalone: refuse to start", Refuse(StorageError::WrittenAlone { note, since: alone.since, end })),
-        // Apache's server saves an empty tree at its first start, also on the new disk of a member that has lost its data.
+        // Apache's server saves an empty tree at its first start, also on the new disk of a member
+        // that has lost its data.
         alone if is_member && whole.is_blank && (alone != Note::Missing || found.marks == Note::Missing) =>
             ("a server ran here but was never used: count the directories as empty", Repair(Step::ForgetUnused)),
         _ if found.snap.files.iter().any(|file| file.zxid > whole.recovered.from) =>

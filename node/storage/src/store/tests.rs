@@ -80,7 +80,8 @@ fn damage(disk: &SimDisk) {
     disk.rot(log.unwrap(), |bytes| bytes.fill(0xff));
 }
 
-/// Name of a disk's state before a start, how to create it, and the history state of a server that is then declared new.
+/// Name of a disk's state before a start, how to create it, and the history state of a server that
+/// is then declared new.
 type Before = (&'static str, fn(&SimDisk), HistoryState);
 
 const BEFORE: [Before; 6] = [
@@ -213,7 +214,8 @@ fn a_server_with_only_its_snapshots_has_lost_its_log() {
     assert_eq!(start(&disk, &options()).history_state, HistoryState::Lost);
 }
 
-/// The files are whole. An ensemble whose servers all run as the wrong user must not lose everything.
+/// The files are whole. An ensemble whose servers all run as the wrong user must not lose
+/// everything.
 #[test]
 fn a_missing_permission_is_not_damage() {
     for part in ["/snapshot.", "/log.", "marks", "Epoch", "log-place", "ends"] {
@@ -250,7 +252,8 @@ fn a_new_history_that_may_not_be_read_is_kept() {
     assert!(refused.is_err());
 }
 
-/// Such a file would declare the server new again later. Here it is a directory, which cannot be removed as a file.
+/// Such a file would declare the server new again later. Here it is a directory, which cannot be
+/// removed as a file.
 #[test]
 fn a_declaration_that_cannot_be_removed_never_counts() {
     let dir = tempfile::tempdir().unwrap();

@@ -1,7 +1,7 @@
 //! The form of ClickHouse's writes in Apache's log (docs/reference/protocol.md §1.12).
 //!
-//! Each such write is logged in a multi. Where it is not exactly one of Apache's, a check says what has happened. Checks change
-//! nothing, so Apache's servers apply the same changes.
+//! Each such write is logged in a multi. Where it is not exactly one of Apache's, a check says what
+//! has happened. Checks change nothing, so Apache's servers apply the same changes.
 
 use crate::proto::client::multi::MultiResult;
 use crate::proto::txn::Txn;
@@ -12,7 +12,8 @@ pub fn found(path: String) -> Txn {
     Txn::Check { path, version: -1 }
 }
 
-/// The record of a removal that consists of the next `deletes` transactions. No other check has this path.
+/// The record of a removal that consists of the next `deletes` transactions. No other check has
+/// this path.
 #[must_use]
 pub fn removal(deletes: usize) -> Txn {
     Txn::Check {

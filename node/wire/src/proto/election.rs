@@ -1,7 +1,7 @@
 //! The messages on the election port (docs/reference/protocol.md §3.1–§3.2).
 //!
-//! There is one connection per pair of servers. The caller sends an [`Introduction`]. Then both sides send
-//! [`Notification`]s, each after its length. Our servers also send [`Probe`]s.
+//! There is one connection per pair of servers. The caller sends an [`Introduction`]. Then both
+//! sides send [`Notification`]s, each after its length. Our servers also send [`Probe`]s.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use zoo::server_list::bracketed;
@@ -62,7 +62,8 @@ pub struct Notification {
     pub round: i64,
     /// The current epoch of the proposed server.
     pub peer_epoch: Epoch,
-    /// The format: 0 from servers before 3.4.6, 1 without a configuration, 2 with one. We always send 2.
+    /// The format: 0 from servers before 3.4.6, 1 without a configuration, 2 with one. We always
+    /// send 2.
     pub version: i32,
     /// The sender's committed configuration; empty in older formats.
     pub config: String,
@@ -117,8 +118,8 @@ impl Notification {
     }
 }
 
-/// A message that tests the speed of a link (docs/reference/protocol.md §4.13). It has the form of a notification with an unknown
-/// state, which other servers ignore.
+/// A message that tests the speed of a link (docs/reference/protocol.md §4.13). It has the form of
+/// a notification with an unknown state, which other servers ignore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Probe {
     /// Asks for an answer.
@@ -166,7 +167,8 @@ pub fn decode_frame(input: &mut BytesMut) -> Result<Option<Bytes>, DecodeError> 
     Ok(Some(frame.split_off(4)))
 }
 
-/// The first message on an election connection: the caller's id, and its addresses for calling back.
+/// The first message on an election connection: the caller's id, and its addresses for calling
+/// back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Introduction {
     /// The caller; `None` for an old caller without an id (`i64::MAX`).

@@ -1,8 +1,11 @@
-//! The negotiation of all extensions of Apache's protocol between servers (docs/reference/protocol.md §4.13).
+//! The negotiation of all extensions of Apache's protocol between servers
+//! (docs/reference/protocol.md §4.13).
 //!
-//! A learner offers its latest feature level, and the leader answers with the latest one that both know. Both numbers stand in the
-//! field for the protocol's version, of which other servers only check that it is not too low. So nobody gets a byte that it does
-//! not expect. To add an extension, raise [`FeatureLevel::LATEST`], name it in [`Extension`], and use it only behind [`FeatureLevel::has`].
+//! A learner offers its latest feature level, and the leader answers with the latest one that both
+//! know. Both numbers stand in the field for the protocol's version, of which other servers only
+//! check that it is not too low. So nobody gets a byte that it does not expect. To add an
+//! extension, raise [`FeatureLevel::LATEST`], name it in [`Extension`], and use it only behind
+//! [`FeatureLevel::has`].
 
 use super::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION};
 use crate::zxid::{ServerId, Zxid};
@@ -14,7 +17,8 @@ pub struct FeatureLevel(u8);
 /// A departure from Apache's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extension {
-    /// The leader answers a sync or a question about a session once a quorum has confirmed it, so perhaps after later commits.
+    /// The leader answers a sync or a question about a session once a quorum has confirmed it, so
+    /// perhaps after later commits.
     ConfirmedAnswers,
     /// The leader logs a transaction when a client moves to another server with its session.
     RecordedMoves,
@@ -36,9 +40,11 @@ pub enum Extension {
     Successor,
     /// A server whose pings or answers are held up says that it is alive.
     Alive,
-    /// Servers tell the limits of their memory, and compare their trees. A learner applies a long DIFF while it arrives.
+    /// Servers tell the limits of their memory, and compare their trees. A learner applies a long
+    /// DIFF while it arrives.
     Health,
-    /// A learner tells with its digest when its tree has agreed with others, and what it has copied. No repair begins without that.
+    /// A learner tells with its digest when its tree has agreed with others, and what it has
+    /// copied. No repair begins without that.
     Witnesses,
 }
 
@@ -127,5 +133,6 @@ impl LeaderInfo {
     }
 }
 
-/// Feature level N is sent as this plus N. It leaves Apache room for minor versions, and does not claim its next major one.
+/// Feature level N is sent as this plus N. It leaves Apache room for minor versions, and does not
+/// claim its next major one.
 const FIRST_VERSION: i32 = 0x1_7a00;

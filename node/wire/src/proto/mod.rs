@@ -1,5 +1,5 @@
-//! The types of everything on the wire and in the log. Invalid messages are rejected here and do not exist in other
-//! modules.
+//! The types of everything on the wire and in the log. Invalid messages are rejected here and do
+//! not exist in other modules.
 
 pub mod data;
 

@@ -1,7 +1,8 @@
-//! The messages between a leader and its learners on the quorum port (docs/reference/protocol.md §4.1).
+//! The messages between a leader and its learners on the quorum port (docs/reference/protocol.md
+//! §4.1).
 //!
-//! The stream is a plain sequence of `QuorumPacket` records without a length in front. So [`decode_packet`] measures a
-//! record before it reads it.
+//! The stream is a plain sequence of `QuorumPacket` records without a length in front. So
+//! [`decode_packet`] measures a record before it reads it.
 
 mod decoder;
 mod health;
@@ -30,7 +31,8 @@ const RECORDS_MOVES: i32 = 0x6d6f_7665;
 pub struct LeaderInfo {
     /// [`PROTOCOL_VERSION`], or the number of a [feature level](super::feature_level).
     pub protocol: i32,
-    /// True if `move` is appended, as in releases before 0.2.0. [`Self::feature_level`] tells what the leader does.
+    /// True if `move` is appended, as in releases before 0.2.0. [`Self::feature_level`] tells what
+    /// the leader does.
     pub records_moves: bool,
 }
 
@@ -69,8 +71,8 @@ record! {
     }
 }
 
-/// Follows the configuration's version in FOLLOWERINFO and OBSERVERINFO if this learner accepts late answers to syncs
-/// ("sync").
+/// Follows the configuration's version in FOLLOWERINFO and OBSERVERINFO if this learner accepts
+/// late answers to syncs ("sync").
 const LATE_SYNCS: i32 = 0x7379_6e63;
 
 /// A learner's properties in its first packet.
@@ -84,8 +86,9 @@ pub struct LearnerInfo {
     pub config_version: Zxid,
     /// True if `sync` is appended, as in release `f096d7d7`.
     pub late_syncs: bool,
-    /// True if `mstr` is appended: this observer knows that it calls no leader, and asks for an observer master. Without that, a
-    /// follower must not answer at its quorum port, because the caller would take it for the leader.
+    /// True if `mstr` is appended: this observer knows that it calls no leader, and asks for an
+    /// observer master. Without that, a follower must not answer at its quorum port, because the
+    /// caller would take it for the leader.
     pub wants_master: bool,
 }
 
@@ -154,8 +157,8 @@ impl Proposal {
         header.ends_with(&CLOSE_SESSION).then_some(session)
     }
 
-    /// The text of the new configuration, if this is a reconfiguration. This is all that the protocol itself needs to
-    /// know about a transaction.
+    /// The text of the new configuration, if this is a reconfiguration. This is all that the
+    /// protocol itself needs to know about a transaction.
     #[inline]
     pub fn reconfig(&self) -> Result<Option<String>, DecodeError> {
         if self.data.get(TXN_HEADER_LEN - 4..TXN_HEADER_LEN) != Some(&RECONFIG[..]) {
@@ -197,7 +200,8 @@ pub enum Packet {
     Ping {
         /// The leader's last proposed zxid, repeated in the answer.
         zxid: Zxid,
-        /// Sessions that were active since the last answer. From our leaders: a lease, see `peer/zab/lease`.
+        /// Sessions that were active since the last answer. From our leaders: a lease, see
+        /// `peer/zab/lease`.
         sessions: Option<Vec<SessionTimeout>>,
     },
     /// learner → leader: is this session still alive?
@@ -236,9 +240,11 @@ pub enum Packet {
     },
     /// leader → learner: a quorum has the history, so start serving.
     UpToDate,
-    /// leader → learner, only among our servers: I step down on purpose, perhaps for this successor (docs/reference/protocol.md §4.13).
+    /// leader → learner, only among our servers: I step down on purpose, perhaps for this successor
+    /// (docs/reference/protocol.md §4.13).
     HandoverNotice(Option<ServerId>),
-    /// In both directions, only among our servers: my pings or answers wait for a flush or behind a large packet. It confirms nothing.
+    /// In both directions, only among our servers: my pings or answers wait for a flush or behind a
+    /// large packet. It confirms nothing.
     Alive,
     /// In both directions, only among our servers: the state of the tree.
     Health(Health),
@@ -248,8 +254,8 @@ pub enum Packet {
     Trunc {
         /// The last zxid to keep.
         to: Zxid,
-        /// The header of the transaction with that zxid. The learner must have the same one. Apache's leaders do not
-        /// send this, and its learners ignore it.
+        /// The header of the transaction with that zxid. The learner must have the same one.
+        /// Apache's leaders do not send this, and its learners ignore it.
         txn: Option<TxnHeader>,
     },
     /// leader → learner: a snapshot follows in the stream, then newer transactions.
@@ -274,8 +280,9 @@ pub enum Packet {
         last_zxid: Zxid,
         /// The epoch of its history; `None` if it had already promised the new epoch.
         current_epoch: Option<Epoch>,
-        /// The header of the transaction at `last_zxid`, if the learner has it at hand. Another history can have
-        /// another transaction with the same zxid. Apache's learners do not send this, and its leaders ignore it.
+        /// The header of the transaction at `last_zxid`, if the learner has it at hand. Another
+        /// history can have another transaction with the same zxid. Apache's learners do not send
+        /// this, and its leaders ignore it.
         last_txn: Option<TxnHeader>,
     },
     /// leader → observer: a reconfiguration was committed.
@@ -321,8 +328,8 @@ pub mod kind {
 const NO_ZXID: Zxid = Zxid(-1);
 
 impl Packet {
-    /// The bytes of a PROPOSAL or an INFORM in three parts, if its transaction has at least `least` bytes. That is the middle part,
-    /// and is not copied.
+    /// The bytes of a PROPOSAL or an INFORM in three parts, if its transaction has at least `least`
+    /// bytes. That is the middle part, and is not copied.
     #[inline]
     #[must_use]
     pub fn around_transaction(&self, least: usize) -> Option<(Vec<u8>, Bytes, [u8; 4])> {
@@ -589,8 +596,8 @@ fn ack_epoch(last_zxid: Zxid, data: Bytes) -> Result<Packet, DecodeError> {
     })
 }
 
-/// Reads the header of the transaction at `zxid`, which our servers append to some packets. Anything else there is
-/// ignored, as Apache's servers ignore this.
+/// Reads the header of the transaction at `zxid`, which our servers append to some packets.
+/// Anything else there is ignored, as Apache's servers ignore this.
 fn txn_at(zxid: Zxid, data: Bytes) -> Option<TxnHeader> {
     let header: TxnHeader = jute::decode(data).ok()?;
     (header.zxid == zxid).then_some(header)

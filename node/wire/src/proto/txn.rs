@@ -297,8 +297,8 @@ fn read_multi(input: &mut Reader) -> Result<Vec<Txn>, DecodeError> {
 
 /// True if only a digest is left. A closeSession may lack its list of paths.
 ///
-/// The two cannot be confused: a digest has 12 bytes and starts with its version, 2. A list of paths with that length
-/// and count would hold two empty paths, which do not exist.
+/// The two cannot be confused: a digest has 12 bytes and starts with its version, 2. A list of
+/// paths with that length and count would hold two empty paths, which do not exist.
 fn only_a_digest_is_left(input: &Reader) -> bool {
     input.left() == TxnDigest::MIN_LEN && input.clone().read() == Ok(2i32)
 }
@@ -362,7 +362,8 @@ impl TxnEntry {
         if let Some(digest) = &self.digest {
             digest.write(&mut out);
         }
-        // The buffer has doubled for the few bytes behind large data, and limits count only its length.
+        // The buffer has doubled for the few bytes behind large data, and limits count only its
+        // length.
         if out.capacity() - out.len() > crate::limits::UNCOUNTED_BYTES {
             return Bytes::copy_from_slice(&out);
         }

@@ -1,7 +1,8 @@
 //! The members' own Services in their certificates. Each names those that lead to it.
 //!
-//! The Service of a member that is gone leads to the voters. So only theirs name other Services, a new observer renews no
-//! certificate, and all certificates together grow no faster than the number of members.
+//! The Service of a member that is gone leads to the voters. So only theirs name other Services, a
+//! new observer renews no certificate, and all certificates together grow no faster than the number
+//! of members.
 
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Observed};
@@ -26,7 +27,8 @@ impl<'a> MemberServices<'a> {
             let is_new = member.is_some_and(|it| !it.retired && it.instance == Instance::New);
             match role {
                 Some(Role::Voter) => all_forms(host),
-                // Only the form that clients are given, because Java takes no handshake of more than 32 KiB.
+                // Only the form that clients are given, because Java takes no handshake of more
+                // than 32 KiB.
                 Some(Role::Observer) if !observed.owns_address(*id) && !is_new => {
                     vec![host.clone()]
                 }

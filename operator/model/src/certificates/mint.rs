@@ -1,5 +1,5 @@
-//! Makes keys, certificates and the stores for Java. Each certificate gets a new key. Keys are ECDSA P-256: with P-384, which is the
-//! default of rcgen, a handshake takes milliseconds.
+//! Makes keys, certificates and the stores for Java. Each certificate gets a new key. Keys are
+//! ECDSA P-256: with P-384, which is the default of rcgen, a handshake takes milliseconds.
 
 use std::time::Duration;
 
@@ -60,7 +60,8 @@ fn ca_prefix(cluster: &Cluster) -> String {
     format!("{} CA ", cluster.name)
 }
 
-/// The seconds by which a certificate's validity begins before it was made, if the operator has made it.
+/// The seconds by which a certificate's validity begins before it was made, if the operator has
+/// made it.
 pub(super) fn backdating(cluster: &Cluster, leaf: &Certificate) -> i64 {
     let issuer = leaf.issuer_text();
     let mark = issuer
@@ -72,7 +73,8 @@ pub(super) fn backdating(cluster: &Cluster, leaf: &Certificate) -> i64 {
     }
 }
 
-/// Makes a certificate, which ends with its CA at the latest. Only one with host `names` is good for a server.
+/// Makes a certificate, which ends with its CA at the latest. Only one with host `names` is good
+/// for a server.
 pub(super) fn leaf(
     cluster: &Cluster,
     ca: &Credential,

@@ -1,8 +1,9 @@
-//! An ensemble's certificates: how they are stored, when they change, and how they are made. No I/O: a backend keeps the files of
-//! each [`CertSecret`], in a Secret or in a folder.
+//! An ensemble's certificates: how they are stored, when they change, and how they are made. No
+//! I/O: a backend keeps the files of each [`CertSecret`], in a Secret or in a folder.
 //!
-//! Members always load what is in their Secret, also if cert-manager has issued it. So a change of the issuer is a change of the CA
-//! like any other, and needs no restart. `review` decides on the next step, and [`Store::after`] carries it out.
+//! Members always load what is in their Secret, also if cert-manager has issued it. So a change of
+//! the issuer is a change of the CA like any other, and needs no restart. `review` decides on the
+//! next step, and [`Store::after`] carries it out.
 
 mod member_services;
 mod mint;
@@ -45,7 +46,8 @@ pub struct Store {
     pub requests: BTreeMap<Holder, Request>,
     /// The certificates that it has issued.
     pub offers: BTreeMap<Holder, Offer>,
-    /// The holders whose current request it has not answered. Their offers are older ones, which serve until then.
+    /// The holders whose current request it has not answered. Their offers are older ones, which
+    /// serve until then.
     pub unanswered: BTreeSet<Holder>,
     /// The operator's side of TLS, made from the members' Secret.
     identity: Option<Arc<ClientConfig>>,
@@ -82,8 +84,8 @@ impl Store {
         }
     }
 
-    /// The Secrets that a step changes, each with all its files. Write them in this order. A step that is interrupted between
-    /// two of them is continued by the next one.
+    /// The Secrets that a step changes, each with all its files. Write them in this order. A step
+    /// that is interrupted between two of them is continued by the next one.
     pub fn after(
         &self,
         cluster: &Cluster,
@@ -188,8 +190,9 @@ impl Store {
         let own = self.ca.all.iter().map(|it| &it.certificate);
         let offered = self.offers.values().flat_map(|it| &it.trust);
         let known: Vec<&Certificate> = own.chain(offered).collect();
-        // An old copy of the members' Secret must not bring back a CA that the clients have left behind.
-        // Without a certificate of the operator, clients have had no TLS, and their Secret may be the older one.
+        // An old copy of the members' Secret must not bring back a CA that the clients have left
+        // behind. Without a certificate of the operator, clients have had no TLS, and their Secret
+        // may be the older one.
         let client = &self.client;
         let is_in_use = cluster.tls.is_used_by_clients() && self.leaf(Holder::Operator).is_some();
         let is_known = |leaf: &Credential| known.iter().any(|ca| leaf.is_from(ca));
@@ -275,7 +278,8 @@ impl Request {
 }
 
 impl Offer {
-    /// Reads a Secret of cert-manager. `None` until it has a key, a certificate and the CA of that certificate.
+    /// Reads a Secret of cert-manager. `None` until it has a key, a certificate and the CA of that
+    /// certificate.
     pub fn read(files: &Files) -> Option<Self> {
         let (leaf, trust) = (secrets::pair(files)?, secrets::trust(files));
         let is_whole = trust.iter().any(|ca| leaf.is_from(ca));

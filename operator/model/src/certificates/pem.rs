@@ -1,4 +1,5 @@
-//! Certificates and keys as they are stored. Anything that cannot be read counts as missing, and is made again.
+//! Certificates and keys as they are stored. Anything that cannot be read counts as missing, and is
+//! made again.
 
 use std::net::IpAddr;
 
@@ -119,7 +120,8 @@ impl Credential {
         self.chain().any(|it| it.is_from(ca))
     }
 
-    /// True if it names one of these CAs as its issuer, but lacks that one's signature. Asked only when a Secret is read, since it is slow.
+    /// True if it names one of these CAs as its issuer, but lacks that one's signature. Asked only
+    /// when a Secret is read, since it is slow.
     pub(super) fn is_forged(&self, trust: &[Certificate]) -> bool {
         let lacks_signature = |ca: &Certificate| {
             let [own, ca] =
@@ -158,7 +160,8 @@ pub(super) fn bundle<'a>(certificates: impl IntoIterator<Item = &'a Certificate>
         .collect()
 }
 
-/// The line ends must stay as they are: a stored file that differs from this text counts as damaged.
+/// The line ends must stay as they are: a stored file that differs from this text counts as
+/// damaged.
 fn block(label: &str, der: &[u8]) -> Vec<u8> {
     let config = EncodeConfig::new().set_line_ending(LineEnding::LF);
     encode_config(&Pem::new(label, der), config).into_bytes()

@@ -7,9 +7,10 @@
 //!        and the clients have had their time      and the clients have had their time
 //! ```
 //!
-//! The phase is not recorded anywhere. It follows from what is stored and what the members report, so neither a restart of the
-//! operator nor a lost Secret can confuse it. A silent member holds a change up, and the old CA renews certificates meanwhile. Only a
-//! certificate that is about to expire, and that the old CA cannot renew, does not wait.
+//! The phase is not recorded anywhere. It follows from what is stored and what the members report,
+//! so neither a restart of the operator nor a lost Secret can confuse it. A silent member holds a
+//! change up, and the old CA renews certificates meanwhile. Only a certificate that is about to
+//! expire, and that the old CA cannot renew, does not wait.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,7 +32,8 @@ use crate::wanted::cluster::Cluster;
 /// The certificates that each member has reported, for each kind of connections that has TLS.
 pub type Reports = BTreeMap<ServerId, Vec<Loaded>>;
 
-/// Compares the store with what is needed. `services` are further host names for all members, in which `{id}` stands for the id.
+/// Compares the store with what is needed. `services` are further host names for all members, in
+/// which `{id}` stands for the id.
 pub fn review(
     cluster: &Cluster,
     store: &Store,
@@ -113,9 +115,11 @@ struct Review<'a> {
     hosts: BTreeSet<String>,
     /// Further names. A certificate that lacks one is renewed, but serves until then.
     member_services: MemberServices<'a>,
-    /// The members that may have certificates loaded, with their reports. That of a silent member is empty.
+    /// The members that may have certificates loaded, with their reports. That of a silent member
+    /// is empty.
     users: BTreeMap<ServerId, &'a [Loaded]>,
-    /// True if each site has its current Secret, and so knows the CAs that certificates are to come from.
+    /// True if each site has its current Secret, and so knows the CAs that certificates are to come
+    /// from.
     sites_are_current: bool,
     now: i64,
 }
@@ -214,7 +218,8 @@ impl Review<'_> {
                     )
                 }),
         };
-        // No client can connect yet, so none needs a stand-in, whose CA would go without a grace period.
+        // No client can connect yet, so none needs a stand-in, whose CA would go without a grace
+        // period.
         if holder == Holder::Client
             && leaf.is_none()
             && self.cluster.tls.stage.clients == Clients::Plain
@@ -230,8 +235,9 @@ impl Review<'_> {
         }
     }
 
-    /// The operator's CA that can stand in while the wanted one is not known to all: that of `leaf`, or of any other certificate,
-    /// or the oldest if all are lost. It must last twice as long as what is left of `leaf`, or a whole lifetime.
+    /// The operator's CA that can stand in while the wanted one is not known to all: that of
+    /// `leaf`, or of any other certificate, or the oldest if all are lost. It must last twice as
+    /// long as what is left of `leaf`, or a whole lifetime.
     fn ca_in_use(&self, leaf: Option<&Credential>) -> Option<&Credential> {
         let example = leaf.or_else(|| self.leaves().find(|it| self.is_trusted(it)));
         let lifetime = seconds(self.cluster.tls.certificate_lifetime);
@@ -250,15 +256,16 @@ impl Review<'_> {
         };
         let is_asked =
             tls.certificates_renewed_at.is_some() && tls.certificates_renewed_at != *done;
-        // The clock was ahead, or is behind now. A CA is not replaced for that, because its grace period would be wrong, too.
+        // The clock was ahead, or is behind now. A CA is not replaced for that, because its grace
+        // period would be wrong, too.
         let is_early = leaf.certificate.not_before > self.now;
         // cert-manager renews by itself when it is asked for other names.
         let has_wrong_names = tls.issuer.is_none() && self.has_wrong_names(holder, leaf);
         is_asked || is_early || has_wrong_names || self.is_due(leaf, tls.certificate_lifetime)
     }
 
-    /// True if it lacks a name, or if it is an observer's and has far too many. Release 0.4.0 names every member in each
-    /// certificate, and seventy of those leave the Secret no room for another.
+    /// True if it lacks a name, or if it is an observer's and has far too many. Release 0.4.0 names
+    /// every member in each certificate, and seventy of those leave the Secret no room for another.
     fn has_wrong_names(&self, holder: Holder, leaf: &Credential) -> bool {
         let (wanted, named) = (
             self.names(holder),
@@ -286,7 +293,8 @@ impl Review<'_> {
         !(lifetime / 2..=lifetime * 2).contains(&self.left(credential))
     }
 
-    /// True if all members and sites have reported that they trust a CA, and the clients have had their time to do so.
+    /// True if all members and sites have reported that they trust a CA, and the clients have had
+    /// their time to do so.
     fn is_known(&self, ca: &Certificate) -> bool {
         let trusts = |_, loaded: &Loaded| loaded.trusted.contains(&ca.fingerprint);
         let clients_have_it = !self.has_clients() || self.store.client.trust.contains(ca);
@@ -337,12 +345,14 @@ impl Review<'_> {
             return Some(Awaited::CertManager(late));
         }
         let mut behind = self.unconfirmed(|id, it| self.is_current(id, it));
-        // Silence only matters to a change of the CA. Apache's servers never report their certificates.
+        // Silence only matters to a change of the CA. Apache's servers never report their
+        // certificates.
         behind.retain(|id| phase.is_some() || !self.users[id].is_empty());
         (!behind.is_empty()).then_some(Awaited::Members(behind))
     }
 
-    /// The end of the time that clients get in a phase; `None` if it is over, or if no client can be using TLS.
+    /// The end of the time that clients get in a phase; `None` if it is over, or if no client can
+    /// be using TLS.
     fn grace_ends(&self, phase: Phase) -> Option<i64> {
         let (tls, client) = (&self.cluster.tls, &self.store.client);
         let since = match phase {
@@ -356,7 +366,8 @@ impl Review<'_> {
         (self.has_clients() && end > self.now).then_some(end)
     }
 
-    /// True if clients may be using TLS, or are about to and may have loaded a certificate of an old CA.
+    /// True if clients may be using TLS, or are about to and may have loaded a certificate of an
+    /// old CA.
     fn has_clients(&self) -> bool {
         let (tls, client) = (&self.cluster.tls, &self.store.client);
         let is_old = |leaf: &Credential| self.old_cas().any(|ca| leaf.is_from(ca));
@@ -422,7 +433,8 @@ impl Review<'_> {
             .filter(|it| self.fits(holder, &it.leaf))
     }
 
-    /// True if a certificate has not expired, has its holder's names, and could not pass for another member.
+    /// True if a certificate has not expired, has its holder's names, and could not pass for
+    /// another member.
     fn fits(&self, holder: Holder, leaf: &Credential) -> bool {
         let (names, own) = (&leaf.certificate.names, &self.holders[&holder]);
         let is_anothers = |name: &String| self.hosts.contains(name) && !own.contains(name);
@@ -453,7 +465,8 @@ fn holders(
     let needs_one = |it: &Member| cluster.tls.is_used() && (!it.retired || it.may_run());
     for (id, member) in observed.members.iter().filter(|(_, it)| needs_one(it)) {
         let (holder, own) = (Holder::Member(*id), &member.address);
-        // If the cluster's domain has changed, the others know it by its old name until the membership is updated.
+        // If the cluster's domain has changed, the others know it by its old name until the
+        // membership is updated.
         let known: Vec<&String> = match &observed.committed {
             Some(committed) => Vec::from_iter(committed.servers.get(id).map(|it| &it.address.host)),
             None => store

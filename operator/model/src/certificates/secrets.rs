@@ -29,7 +29,8 @@ pub(super) struct CaSecret {
     pub(super) all: Vec<Credential>,
     /// The `caRenewedAt` for which the newest was made.
     pub(super) renewed_at: Option<String>,
-    /// True if the newest is lost or damaged. The one before must not take its place, because its key may have leaked.
+    /// True if the newest is lost or damaged. The one before must not take its place, because its
+    /// key may have leaked.
     pub(super) lacks_newest: bool,
     pub(super) sites: SiteKeys,
 }
@@ -161,7 +162,8 @@ impl ClientSecret {
         secret
     }
 
-    /// Trusts what the members trust. A time that is lost begins anew, so that applications get no less than they are promised.
+    /// Trusts what the members trust. A time that is lost begins anew, so that applications get no
+    /// less than they are promised.
     pub(super) fn follow(&mut self, trust: &[Certificate], now: i64) {
         let is_news = trust.iter().any(|ca| !self.trust.contains(ca));
         self.trusted_at = self.trusted_at.filter(|_| !is_news).or(Some(now));

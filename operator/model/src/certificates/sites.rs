@@ -1,7 +1,8 @@
 //! The Secret of a site: how home makes it, and how the site reads it.
 //!
-//! Its key signs its own certificate, and home admits that by its fingerprint. So the key is worth nothing at any other port, is
-//! revoked by leaving a list, and needs no renewal. The site trusts home by the members' CAs, so their certificates renew as usual.
+//! Its key signs its own certificate, and home admits that by its fingerprint. So the key is worth
+//! nothing at any other port, is revoked by leaving a list, and needs no renewal. The site trusts
+//! home by the members' CAs, so their certificates renew as usual.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,8 @@ use crate::wanted::desired::hash_of;
 use crate::wanted::render::SESSION_SECRET;
 use crate::wanted::sites::SHARED_KEYS;
 
-/// The keys of the sites. Home keeps them with those of its CAs, so that a deleted Secret comes back as it was.
+/// The keys of the sites. Home keeps them with those of its CAs, so that a deleted Secret comes
+/// back as it was.
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct SiteKeys(BTreeMap<String, SiteKey>);
 
@@ -88,7 +90,8 @@ impl SiteKeys {
 }
 
 impl Store {
-    /// The sites that the voters are to let in. `wanted` are the CAs that certificates are to come from.
+    /// The sites that the voters are to let in. `wanted` are the CAs that certificates are to come
+    /// from.
     pub(super) fn admissions(
         &self,
         cluster: &Cluster,
@@ -121,7 +124,8 @@ impl Store {
         cluster.sites.iter().filter_map(admission).collect()
     }
 
-    /// The content of a site's Secret, but for [its seal](seal_site_secret). `None` until home has a key, a CA and an address for it.
+    /// The content of a site's Secret, but for [its seal](seal_site_secret). `None` until home has
+    /// a key, a CA and an address for it.
     pub fn site_files(
         &self,
         cluster: &Cluster,
@@ -129,7 +133,8 @@ impl Store {
         site: &SiteSpec,
     ) -> Option<Files> {
         let admission = observed.admission(&site.name)?;
-        // A step may have changed the store since it was reviewed. The edition must not name other files than these.
+        // A step may have changed the store since it was reviewed. The edition must not name other
+        // files than these.
         let key = &self.ca.sites.of(site)?.credential;
         let trust = &self.members.trust;
         let reviewed = &observed.certificates.trusted;
@@ -161,7 +166,8 @@ pub fn seal_site_secret(files: &mut Files, session_secret: &str) {
     files.insert(CHECKSUM.into(), checksum(files).into());
 }
 
-/// It leaves out what tools and editors change: line ends, byte order marks, and keys that are empty or new.
+/// It leaves out what tools and editors change: line ends, byte order marks, and keys that are
+/// empty or new.
 fn checksum(all: &Files) -> String {
     let words = |name: &str| {
         let text = String::from_utf8_lossy(all.get(name).map_or(&[], Vec::as_slice));
@@ -170,7 +176,8 @@ fn checksum(all: &Files) -> String {
     hash_of(&SEALED.map(words))
 }
 
-/// Reads a site's Secret. Also returns the files that its members need. The error completes a sentence about the Secret.
+/// Reads a site's Secret. Also returns the files that its members need. The error completes a
+/// sentence about the Secret.
 pub fn read_site_secret(
     all: &Files,
     status: Option<&ZooKeeperEnsembleStatus>,
@@ -210,7 +217,8 @@ pub fn read_site_secret(
         (files::EDITION, home.edition.clone()),
         (SESSION_SECRET, line(SESSION_SECRET)?),
     ];
-    // A part that is cut off may still look right. Without its settings, the site would let in clients that home refuses.
+    // A part that is cut off may still look right. Without its settings, the site would let in
+    // clients that home refuses.
     if line(CHECKSUM)? != checksum(all) {
         return Err("is incomplete, or was edited".into());
     }
@@ -226,7 +234,8 @@ pub fn read_site_secret(
     Ok((home, for_members.into()))
 }
 
-/// Only known keys with valid values: whoever can write the Secret must not get more into `zoo.cfg` than a manifest could.
+/// Only known keys with valid values: whoever can write the Secret must not get more into `zoo.cfg`
+/// than a manifest could.
 fn shared_settings(text: &str) -> BTreeMap<String, String> {
     let setting = |line: &str| {
         let (key, value) = line.trim().split_once('=')?;
@@ -240,7 +249,8 @@ const NAME: &str = "site";
 const IDS: &str = "ids";
 const SETTINGS: &str = "settings";
 const CHECKSUM: &str = "checksum";
-/// The keys that the checksum covers. Sites of this release check it, so a later key needs a checksum of its own.
+/// The keys that the checksum covers. Sites of this release check it, so a later key needs a
+/// checksum of its own.
 const SEALED: [&str; 9] = [
     NAME,
     IDS,

@@ -1,5 +1,6 @@
-//! The certificate of a `ZooKeeperAccess`. It follows the ensemble's shared one for clients: it trusts the same CAs, comes from the
-//! same CA, and is renewed when that one is. So it goes through a change of the CA in the same phases.
+//! The certificate of a `ZooKeeperAccess`. It follows the ensemble's shared one for clients: it
+//! trusts the same CAs, comes from the same CA, and is renewed when that one is. So it goes through
+//! a change of the CA in the same phases.
 
 use k8s_openapi::jiff::Timestamp;
 
@@ -11,8 +12,8 @@ use crate::tenant::Tenant;
 use crate::wanted::cluster::Cluster;
 
 impl Store {
-    /// The files that a tenant should have in place of those it `has`. `None` while there is no certificate for it. An `offer`
-    /// is that of cert-manager.
+    /// The files that a tenant should have in place of those it `has`. `None` while there is no
+    /// certificate for it. An `offer` is that of cert-manager.
     pub fn tenant_files(
         &self,
         cluster: &Cluster,

@@ -1,5 +1,5 @@
-//! `services`, `networkPolicy`, `podDisruptionBudget`, `podMonitor`: how clients and Prometheus connect, and how many pods may be
-//! evicted at a time.
+//! `services`, `networkPolicy`, `podDisruptionBudget`, `podMonitor`: how clients and Prometheus
+//! connect, and how many pods may be evicted at a time.
 
 // KubeSchema copies each struct into a function, where `pub` reaches nothing.
 #![allow(unreachable_pub)]
@@ -26,18 +26,21 @@ pub struct ServicesSpec {
     #[serde(default, skip_serializing_if = "ServiceSettings::is_empty")]
     pub observers: ServiceSettings,
 
-    /// `NAME-sites`: the voters that are ready, on port 2889, for `spec.sites`. It takes only TLS, and only the keys of those sites.
+    /// `NAME-sites`: the voters that are ready, on port 2889, for `spec.sites`. It takes only TLS,
+    /// and only the keys of those sites.
     #[serde(default, skip_serializing_if = "ServiceSettings::is_empty")]
     pub sites: ServiceSettings,
 
-    /// Host names and IP addresses under which clients outside the cluster reach the Services. The members' certificates get them.
+    /// Host names and IP addresses under which clients outside the cluster reach the Services. The
+    /// members' certificates get them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 253)))]
     pub external_names: Vec<String>,
 
-    /// List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
-    /// Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a
-    /// new ensemble lists none, and one that lists some lists all.
+    /// List the members' client addresses in `/zookeeper/config`. Curator then uses them in place
+    /// of the address that it was given. Defaults to false if there are `externalNames`, or if a
+    /// Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a new ensemble lists
+    /// none, and one that lists some lists all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advertise_members: Option<bool>,
 }
@@ -54,11 +57,13 @@ pub struct ServicesSpec {
         .message("nodePort needs type: LoadBalancer or NodePort")
 )]
 pub struct ServiceSettings {
-    /// Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.
+    /// Reachability: only from the cluster, or also from outside through a port on every node or a
+    /// load balancer.
     #[serde(default, rename = "type")]
     pub type_: ServiceKind,
 
-    /// The port on every node, from the cluster's range (usually 30000 to 32767). By default Kubernetes chooses one.
+    /// The port on every node, from the cluster's range (usually 30000 to 32767). By default
+    /// Kubernetes chooses one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 65535))]
     pub node_port: Option<i32>,
@@ -87,7 +92,8 @@ pub struct ServiceSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external_traffic_policy: Option<TrafficPolicy>,
 
-    /// `PreferClose` sends clients to members in their own zone, as long as one is ready. It needs Kubernetes 1.31.
+    /// `PreferClose` sends clients to members in their own zone, as long as one is ready. It needs
+    /// Kubernetes 1.31.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traffic_distribution: Option<TrafficDistribution>,
 }
@@ -126,16 +132,19 @@ pub enum TrafficPolicy {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkPolicySettings {
-    /// Create a NetworkPolicy: only members may connect to each other, and clients only to the client port.
+    /// Create a NetworkPolicy: only members may connect to each other, and clients only to the
+    /// client port.
     #[serde(default = "yes")]
     pub enabled: bool,
 
-    /// Peers that may connect to the client port. By default everyone may. Members and the operator always may.
+    /// Peers that may connect to the client port. By default everyone may. Members and the operator
+    /// always may.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::plain_list::<NetworkPolicyPeer>")]
     pub clients: Vec<NetworkPolicyPeer>,
 
-    /// Further ingress rules, for the port of a sidecar or the tunnel of a service mesh. A tunnel also reaches the server ports.
+    /// Further ingress rules, for the port of a sidecar or the tunnel of a service mesh. A tunnel
+    /// also reaches the server ports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::plain_list::<NetworkPolicyIngressRule>")]
     pub extra_ingress: Vec<NetworkPolicyIngressRule>,
@@ -145,7 +154,8 @@ pub struct NetworkPolicySettings {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BudgetSpec {
-    /// Create PodDisruptionBudgets that let one voter and one observer go at a time. A single voter gets none.
+    /// Create PodDisruptionBudgets that let one voter and one observer go at a time. A single voter
+    /// gets none.
     #[serde(default = "yes")]
     pub enabled: bool,
 }
@@ -159,7 +169,8 @@ pub struct PodMonitorSettings {
     #[schemars(schema_with = "schema::texts")]
     pub labels: BTreeMap<String, String>,
 
-    /// Seconds between two scrapes. Defaults to the interval of Prometheus. The alert rules need at least one a minute.
+    /// Seconds between two scrapes. Defaults to the interval of Prometheus. The alert rules need at
+    /// least one a minute.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 60))]
     pub interval_seconds: Option<i32>,

@@ -19,27 +19,31 @@ use super::schema;
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("has(self.url) != has(self.volume)").message("set either url or volume"))]
 pub struct BackupSpec {
-    /// The bucket: `s3://BUCKET/PATH`, `gs://…` or `az://…`; with `local` also a folder. The backup is at `URL/NAMESPACE/NAME`.
+    /// The bucket: `s3://BUCKET/PATH`, `gs://…` or `az://…`; with `local` also a folder. The backup
+    /// is at `URL/NAMESPACE/NAME`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub url: Option<String>,
 
-    /// A volume in place of a bucket. Its claim `backup-NAME` outlives the ensemble. With `local` it is `DIR/backup`.
+    /// A volume in place of a bucket. Its claim `backup-NAME` outlives the ensemble. With `local`
+    /// it is `DIR/backup`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume: Option<BackupVolume>,
 
-    /// Name of a Secret with the bucket's keys as environment variables. A change takes effect within a minute. `local` passes on its own
-    /// environment in place of this, `region` and `ca`.
+    /// Name of a Secret with the bucket's keys as environment variables. A change takes effect
+    /// within a minute. `local` passes on its own environment in place of this, `region` and `ca`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub env_from: Option<String>,
 
-    /// The service account that has access to the bucket. It must be called `NAME-backup`, unless the operator allows any pod overrides.
+    /// The service account that has access to the bucket. It must be called `NAME-backup`, unless
+    /// the operator allows any pod overrides.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub service_account_name: Option<String>,
 
-    /// The region of an S3 bucket. It wins over `envFrom`, and over the cluster's own region that EKS sets.
+    /// The region of an S3 bucket. It wins over `envFrom`, and over the cluster's own region that
+    /// EKS sets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), regex(pattern = "^[-_a-zA-Z0-9]+$"))]
     pub region: Option<String>,
@@ -48,7 +52,8 @@ pub struct BackupSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca: Option<BucketCa>,
 
-    /// Additional labels of the pods that use the bucket, such as `azure.workload.identity/use: "true"`.
+    /// Additional labels of the pods that use the bucket, such as
+    /// `azure.workload.identity/use: "true"`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::texts")]
     pub pod_labels: BTreeMap<String, String>,
@@ -63,12 +68,14 @@ pub struct BackupSpec {
     #[schemars(length(max = 8), regex(pattern = "^[0-9]+(s|m|h|d)$"))]
     pub keep: String,
 
-    /// CPU and memory of the shipper, and of a restore if the voters name none. A proof takes the memory of one member.
+    /// CPU and memory of the shipper, and of a restore if the voters name none. A proof takes the
+    /// memory of one member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::plain::<ResourceRequirements>")]
     pub resources: Option<ResourceRequirements>,
 
-    /// Let an ensemble with other data, or none, follow the history with this number. See `status.backup.history`.
+    /// Let an ensemble with other data, or none, follow the history with this number. See
+    /// `status.backup.history`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = 999_999))]
     pub abandon_history: Option<u32>,
@@ -117,18 +124,20 @@ pub struct BucketCa {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreSpec {
-    /// The backup to clone, with namespace and name: `s3://backups/zookeeper/prod/demo`. If the ensemble has a backup of its own,
-    /// too, it waits for you to choose.
+    /// The backup to clone, with namespace and name: `s3://backups/zookeeper/prod/demo`. If the
+    /// ensemble has a backup of its own, too, it waits for you to choose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub url: Option<String>,
 
-    /// The last point to restore: a past time with its zone, such as `2026-12-27T14:02:00Z`, or a zxid such as `"0x500001a2c"`. Defaults to the end.
+    /// The last point to restore: a past time with its zone, such as `2026-12-27T14:02:00Z`, or a
+    /// zxid such as `"0x500001a2c"`. Defaults to the end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub until: Option<String>,
 
-    /// The history of the ensemble's own backup to restore. Defaults to the newest, so that an `until` left from the last restore fails.
+    /// The history of the ensemble's own backup to restore. Defaults to the newest, so that an
+    /// `until` left from the last restore fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = 999_999))]
     pub history: Option<u32>,
@@ -138,7 +147,8 @@ pub struct RestoreSpec {
     #[schemars(length(min = 1, max = 253))]
     pub env_from: Option<String>,
 
-    /// The service account that has access to `url`. It has the default and the rule of `backup.serviceAccountName`.
+    /// The service account that has access to `url`. It has the default and the rule of
+    /// `backup.serviceAccountName`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub service_account_name: Option<String>,
@@ -176,7 +186,8 @@ pub struct BackupStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<i32>")]
     pub continued_by: Vec<u32>,
-    /// It has every write that was acknowledged before this time, and can be restored to it. While nobody writes, it lags by a minute.
+    /// It has every write that was acknowledged before this time, and can be restored to it. While
+    /// nobody writes, it lags by a minute.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub complete_until: Option<Time>,
     /// The last time at which it was found to lack nothing.
@@ -188,7 +199,8 @@ pub struct BackupStatus {
     /// The earliest time that can be restored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub oldest: Option<Time>,
-    /// The time at which `spec.restore` found no backup in this place, so that the ensemble began empty.
+    /// The time at which `spec.restore` found no backup in this place, so that the ensemble began
+    /// empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub began_empty_at: Option<Time>,
     /// The last time at which all earlier points were found deleted.

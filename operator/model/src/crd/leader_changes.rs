@@ -14,31 +14,35 @@ pub struct LeaderChanges {
     pub planned: i64,
     /// Number of all other changes.
     pub unplanned: i64,
-    /// Number of changes by cause. Planned: `restart`, `move`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
-    /// `unknown`.
+    /// Number of changes by cause. Planned: `restart`, `move`, `scaling`, `drain`. Unplanned:
+    /// `crash`, `partition`, `pressure`, `unknown`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, i64>,
     /// The last ten changes, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<LeaderChange>,
-    /// A change that is not counted yet, because the old leader's fate is not known. That takes a few seconds at most.
+    /// A change that is not counted yet, because the old leader's fate is not known. That takes a
+    /// few seconds at most.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undecided: Option<LeaderChange>,
     /// The last leader. Unlike `leader`, it is kept while there is no leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]
     pub last_leader: Option<u32>,
-    /// The epoch in which the operator disturbed the leader. The leader change that ends this epoch counts as planned.
+    /// The epoch in which the operator disturbed the leader. The leader change that ends this epoch
+    /// counts as planned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expected_after_epoch: Option<i64>,
     /// The cause of that planned change; `restart` if it is not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub expected_cause: Option<Cause>,
-    /// The last epoch whose leader was seen to be stopped, evicted or deleted. Until then, an expected restart may not have begun.
+    /// The last epoch whose leader was seen to be stopped, evicted or deleted. Until then, an
+    /// expected restart may not have begun.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_in_epoch: Option<i64>,
-    /// The cause of the next change if it is not planned, judging by what has happened to the last leader.
+    /// The cause of the next change if it is not planned, judging by what has happened to the last
+    /// leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub suspected_cause: Option<Cause>,
@@ -48,8 +52,8 @@ pub struct LeaderChanges {
 }
 
 impl LeaderChanges {
-    /// Number of changes with this cause. Earlier operators recorded no causes; their planned changes count as
-    /// restarts, and the others as unknown.
+    /// Number of changes with this cause. Earlier operators recorded no causes; their planned
+    /// changes count as restarts, and the others as unknown.
     pub fn count(&self, cause: Cause) -> i64 {
         let recorded = |cause: Cause| self.causes.get(cause.name()).copied().unwrap_or(0);
         let total = match cause {
@@ -93,8 +97,8 @@ pub struct LeaderChange {
     pub cause: Cause,
     /// Number of changes that this entry stands for. More than 1 only if no operator was watching.
     pub count: i64,
-    /// Milliseconds from the first pass that saw no leader to the first that saw the new one. Not set if no pass fell
-    /// between the two leaders.
+    /// Milliseconds from the first pass that saw no leader to the first that saw the new one. Not
+    /// set if no pass fell between the two leaders.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leaderless_ms: Option<i64>,
 }

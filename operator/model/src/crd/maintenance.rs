@@ -12,8 +12,8 @@ use super::recovery::RecoverFrom;
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UpdatePolicy {
-    /// Stop all actions (starts, restarts, changes of the membership) and only report the status, until this is false
-    /// again.
+    /// Stop all actions (starts, restarts, changes of the membership) and only report the status,
+    /// until this is false again.
     #[serde(default)]
     pub pause: bool,
 
@@ -22,9 +22,11 @@ pub struct UpdatePolicy {
     #[schemars(range(min = 1, max = 50))]
     pub max_observers_at_once: i32,
 
-    /// How long the first pod with a new image or new settings must stay ready before the next member gets them. A restarted container
-    /// stops the rollout for ten times as long. 0 turns both off. It has no effect with `local`.
-    // The first release refuses a folder of `local` whose manifest has an unknown field, so a written default would bar the way back.
+    /// How long the first pod with a new image or new settings must stay ready before the next
+    /// member gets them. A restarted container stops the rollout for ten times as long. 0 turns
+    /// both off. It has no effect with `local`.
+    // The first release refuses a folder of `local` whose manifest has an unknown field, so a
+    // written default would bar the way back.
     #[serde(default = "min_ready_seconds", skip_serializing_if = "is_usual_wait")]
     #[schemars(extend("default" = min_ready_seconds()))]
     #[schemars(with = "i32", range(min = 0, max = 3600))]
@@ -35,24 +37,28 @@ pub struct UpdatePolicy {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RepairSpec {
-    /// Replace a member whose volume is lost or damaged, provided that the others form a quorum without it.
+    /// Replace a member whose volume is lost or damaged, provided that the others form a quorum
+    /// without it.
     #[serde(default = "yes")]
     pub replace_damaged: bool,
 
-    /// Replace a member whose node has not been ready for this long, for example `10m`. By default the operator only
-    /// reports it. The member's volume may be on that node; its replacement copies all data from the others.
+    /// Replace a member whose node has not been ready for this long, for example `10m`. By default
+    /// the operator only reports it. The member's volume may be on that node; its replacement
+    /// copies all data from the others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub after_node_lost: Option<String>,
 
-    /// Take over volumes that were restored from a backup: the UID of the ensemble that they belonged to, as its status
-    /// names it. Not needed for volumes that a deleted ensemble of the same name has left in place.
+    /// Take over volumes that were restored from a backup: the UID of the ensemble that they
+    /// belonged to, as its status names it. Not needed for volumes that a deleted ensemble of the
+    /// same name has left in place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub adopt_claims_of: Option<String>,
 
-    /// After `QuorumLost`: begin a new history from one of `status.copies`. Writes that it lacks are lost, and all sessions end. It
-    /// counts once, and not at all if the ensemble has had a leader since it was set.
+    /// After `QuorumLost`: begin a new history from one of `status.copies`. Writes that it lacks
+    /// are lost, and all sessions end. It counts once, and not at all if the ensemble has had a
+    /// leader since it was set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recover_from: Option<RecoverFrom>,
 }
@@ -94,8 +100,8 @@ fn yes() -> bool {
     true
 }
 
-/// Annotation of a member's claim: `true` asks for the member's replacement. It is no field of the spec, because it must end with
-/// that member, whose id a later one may get.
+/// Annotation of a member's claim: `true` asks for the member's replacement. It is no field of the
+/// spec, because it must end with that member, whose id a later one may get.
 pub const REPLACE_ANNOTATION: &str = "zookeeper.ensemble.dev/replace";
 /// The same with `local`: a file in the member's folder.
 pub const REPLACE_FILE: &str = "replace";

@@ -2,9 +2,9 @@
 //!
 //! `crds/` holds the generated YAML; a test keeps it in step with these types.
 //!
-//! Parsing ignores fields that are not here: the CRD in the cluster may come from a newer release, whose defaults are
-//! then in every object. Mistyped fields are refused earlier, by the API server or by
-//! [`crate::wanted::validate::parse`].
+//! Parsing ignores fields that are not here: the CRD in the cluster may come from a newer release,
+//! whose defaults are then in every object. Mistyped fields are refused earlier, by the API server
+//! or by [`crate::wanted::validate::parse`].
 
 pub mod access;
 pub mod backup;
@@ -42,7 +42,8 @@ pub const API_VERSION: &str = "zookeeper.ensemble.dev/v1alpha1";
 /// `kind` of a manifest.
 pub const KIND: &str = "ZooKeeperEnsemble";
 
-/// Annotation in the `status.yaml` of `local`: the absolute path of the manifest, for programs that edit it.
+/// Annotation in the `status.yaml` of `local`: the absolute path of the manifest, for programs that
+/// edit it.
 pub const MANIFEST_FILE: &str = "zookeeper.ensemble.dev/manifest";
 
 /// The CustomResourceDefinition as YAML; `zookeeper-operator crd` prints it.

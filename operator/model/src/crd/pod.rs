@@ -14,7 +14,8 @@ use serde_json::{Map, Value};
 
 use super::schema;
 
-/// Settings of the pods. Those of a role override those of the ensemble; maps are merged key by key.
+/// Settings of the pods. Those of a role override those of the ensemble; maps are merged key by
+/// key.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PodSettings {
@@ -33,8 +34,8 @@ pub struct PodSettings {
     #[schemars(schema_with = "schema::texts")]
     pub node_selector: BTreeMap<String, String>,
 
-    /// Replaces the default, by which the members of a role are spread over zones if possible. A constraint without
-    /// `labelSelector` applies to the members of the role.
+    /// Replaces the default, by which the members of a role are spread over zones if possible. A
+    /// constraint without `labelSelector` applies to the members of the role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::plain_list::<TopologySpreadConstraint>")]
     pub topology_spread: Option<Vec<TopologySpreadConstraint>>,
@@ -59,13 +60,15 @@ pub struct PodSettings {
     #[schemars(schema_with = "schema::texts")]
     pub annotations: BTreeMap<String, String>,
 
-    /// Merged over the default: user and group 1000, not root, the runtime's default seccomp profile.
+    /// Merged over the default: user and group 1000, not root, the runtime's default seccomp
+    /// profile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::plain::<PodSecurityContext>")]
     pub security_context: Option<PodSecurityContext>,
 
-    /// A pod template (`metadata` and `spec`) that is merged over the generated pod as `kubectl patch` does, with
-    /// containers and volumes matched by name. The server's container is called `zookeeper`.
+    /// A pod template (`metadata` and `spec`) that is merged over the generated pod as
+    /// `kubectl patch` does, with containers and volumes matched by name. The server's container is
+    /// called `zookeeper`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::any_object")]
     pub overrides: Option<Map<String, Value>>,

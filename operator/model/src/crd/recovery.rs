@@ -36,7 +36,8 @@ pub struct CopyStatus {
     /// Its last transaction. Only an `intact` copy can be chosen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zxid: Option<String>,
-    /// `intact`, `incomplete` (it was catching up after a loss), `unknown` (no answer), `empty`, `damaged` or `gone`.
+    /// `intact`, `incomplete` (it was catching up after a loss), `unknown` (no answer), `empty`,
+    /// `damaged` or `gone`.
     pub state: String,
     /// The time until which the backup is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -52,7 +53,8 @@ pub struct RecoveryStatus {
     /// The chosen copy. Not set for `spec.restore`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<RecoverFrom>,
-    /// True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release 0.2.0 begins such a restore.
+    /// True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release
+    /// 0.2.0 begins such a restore.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub prefers_own_backup: bool,
     /// The newest history of that backup at the beginning.

@@ -1,5 +1,5 @@
-//! CEL rules that compare a changed spec with the previous one. They compare the effective value for a role, whether it
-//! comes from `spec.storage` or from the role's own `storage`.
+//! CEL rules that compare a changed spec with the previous one. They compare the effective value
+//! for a role, whether it comes from `spec.storage` or from the role's own `storage`.
 
 /// The role must not change between volumes and `emptyDir` once either is in use.
 pub(super) fn same_medium(role: &str) -> String {

@@ -10,12 +10,14 @@ use serde::{Deserialize, Serialize};
 #[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SaslSpec {
-    /// A Secret with the label `zookeeper.ensemble.dev/ensemble: NAME`. Each key is a user, and its value the password. For
-    /// Kerberos, the keys are `keytab` and `krb5.conf`. Members follow its changes.
+    /// A Secret with the label `zookeeper.ensemble.dev/ensemble: NAME`. Each key is a user, and its
+    /// value the password. For Kerberos, the keys are `keytab` and `krb5.conf`. Members follow its
+    /// changes.
     #[schemars(length(max = 253), regex(pattern = "^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"))]
     pub secret_name: String,
 
-    /// Use Kerberos, with this principal for all members. The default image then has `-kerberos` at the end of its tag.
+    /// Use Kerberos, with this principal for all members. The default image then has `-kerberos` at
+    /// the end of its tag.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub kerberos_principal: Option<String>,

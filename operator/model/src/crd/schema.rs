@@ -1,5 +1,5 @@
-//! Schemas that need more than a derive: Kubernetes types without their long descriptions, and size limits that let the
-//! API server estimate the cost of a rule.
+//! Schemas that need more than a derive: Kubernetes types without their long descriptions, and size
+//! limits that let the API server estimate the cost of a rule.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::Value;
@@ -24,8 +24,8 @@ pub(super) fn pull_secrets(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// Settings of `zoo.cfg`. A structural schema cannot say "string, number or boolean", so it accepts any value, and the
-/// operator refuses lists and maps.
+/// Settings of `zoo.cfg`. A structural schema cannot say "string, number or boolean", so it accepts
+/// any value, and the operator refuses lists and maps.
 pub(super) fn config(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "object", "maxProperties": 200,

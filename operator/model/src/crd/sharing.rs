@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::schema;
 
-/// An application's place in an ensemble: the subtree `/NAMESPACE/NAME`, an identity, a quota, and a Secret to connect with.
+/// An application's place in an ensemble: the subtree `/NAMESPACE/NAME`, an identity, a quota, and
+/// a Secret to connect with.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "zookeeper.ensemble.dev",
@@ -39,7 +40,8 @@ pub struct ZooKeeperAccessSpec {
     /// The ensemble. Its `spec.access` must allow this namespace.
     pub ensemble: EnsembleRef,
 
-    /// The application's proof of identity. A new access gets a certificate if the ensemble has TLS for clients, and else a password.
+    /// The application's proof of identity. A new access gets a certificate if the ensemble has TLS
+    /// for clients, and else a password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<IdentityKind>,
 
@@ -139,7 +141,8 @@ pub struct Quota {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessPolicy {
-    /// Namespaces that may ask, besides the ensemble's own; `*` stands for all. Removing one locks its applications out.
+    /// Namespaces that may ask, besides the ensemble's own; `*` stands for all. Removing one locks
+    /// its applications out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 4096), inner(length(max = 63)))]
     pub namespaces: Vec<String>,

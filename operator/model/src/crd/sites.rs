@@ -1,4 +1,5 @@
-//! `spec.sites` and `status.sites`: observers in other clusters. Each has a manifest of its own there, with `spec.follow.secretName`.
+//! `spec.sites` and `status.sites`: observers in other clusters. Each has a manifest of its own
+//! there, with `spec.follow.secretName`.
 
 // KubeSchema copies each struct into a function, where `pub` reaches nothing.
 #![allow(unreachable_pub)]
@@ -21,8 +22,9 @@ pub struct SiteSpec {
     #[schemars(length(max = 20), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
 
-    /// `HOST:PORT` under which the site reaches `services.sites`, or several with commas. Defaults to the address of that
-    /// Service's load balancer, or to its name. A `NodePort` needs this field.
+    /// `HOST:PORT` under which the site reaches `services.sites`, or several with commas. Defaults
+    /// to the address of that Service's load balancer, or to its name. A `NodePort` needs this
+    /// field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub address: Option<String>,
@@ -32,7 +34,8 @@ pub struct SiteSpec {
     #[schemars(range(min = 1, max = SERVER_ID_MAX))]
     pub max_members: i32,
 
-    /// Change this value to revoke the site's Secret, and to get a new one; the current time is a good value.
+    /// Change this value to revoke the site's Secret, and to get a new one; the current time is a
+    /// good value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub key_renewed_at: Option<String>,
@@ -106,7 +109,8 @@ pub struct Home {
     pub ids: String,
     /// The edition of the Secret.
     pub edition: String,
-    /// Home's settings of `zoo.cfg` that all servers must share. After a promotion, they count unless the spec has others.
+    /// Home's settings of `zoo.cfg` that all servers must share. After a promotion, they count
+    /// unless the spec has others.
     pub settings: BTreeMap<String, String>,
 }
 

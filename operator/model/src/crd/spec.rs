@@ -30,7 +30,8 @@ use crate::membership::{SERVER_ID_MAX, ServerId};
 
 /// Maximum number of voters. More would only slow down every write.
 pub const VOTERS_MAX: i32 = 9;
-/// Maximum number of observers. Together with the voters they must fit into the server ids that a session id can carry.
+/// Maximum number of observers. Together with the voters they must fit into the server ids that a
+/// session id can carry.
 pub const OBSERVERS_MAX: i32 = 200;
 
 /// A ZooKeeper ensemble: voters form the quorum, observers serve reads and never vote.
@@ -96,7 +97,8 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default)]
     pub voters: VotersSpec,
 
-    /// The members that replicate without voting and serve reads. `kubectl scale` sets their number.
+    /// The members that replicate without voting and serve reads. `kubectl scale` sets their
+    /// number.
     #[serde(default)]
     pub observers: ObserversSpec,
 
@@ -118,8 +120,8 @@ pub struct ZooKeeperEnsembleSpec {
     #[schemars(length(max = 16), schema_with = "schema::pull_secrets")]
     pub image_pull_secrets: Vec<LocalObjectReference>,
 
-    /// Settings of `zoo.cfg` for every member, for example `tickTime: 2000`. Keys that the operator manages are
-    /// refused. A change restarts the members one at a time, except for `logLevel`.
+    /// Settings of `zoo.cfg` for every member, for example `tickTime: 2000`. Keys that the operator
+    /// manages are refused. A change restarts the members one at a time, except for `logLevel`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::config")]
     pub config: BTreeMap<String, Setting>,
@@ -128,18 +130,20 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default)]
     pub storage: StorageSpec,
 
-    /// CPU and memory of each member. By default it requests 50m and 128Mi where there is room for that; `{}` requests nothing.
-    /// A change resizes the pods in place if the cluster can do that.
+    /// CPU and memory of each member. By default it requests 50m and 128Mi where there is room for
+    /// that; `{}` requests nothing. A change resizes the pods in place if the cluster can do that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::plain::<ResourceRequirements>")]
     pub resources: Option<ResourceRequirements>,
 
-    /// Labels of all objects that the operator makes, also of the claims. A change restarts no member. Narrower fields win.
+    /// Labels of all objects that the operator makes, also of the claims. A change restarts no
+    /// member. Narrower fields win.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::texts")]
     pub labels: BTreeMap<String, String>,
 
-    /// Annotations of all objects that the operator makes, also of the claims. A change restarts no member. Narrower fields win.
+    /// Annotations of all objects that the operator makes, also of the claims. A change restarts no
+    /// member. Narrower fields win.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::texts")]
     pub annotations: BTreeMap<String, String>,
@@ -153,16 +157,19 @@ pub struct ZooKeeperEnsembleSpec {
     #[schemars(length(max = 64))]
     pub restarted_at: Option<String>,
 
-    /// Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect. A leader before 0.3.0 is restarted for that.
+    /// Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect.
+    /// A leader before 0.3.0 is restarted for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub move_leader_of_epoch: Option<i64>,
 
-    /// With `moveLeaderOfEpoch`: the server id of the next leader. By default the operator chooses a voter.
+    /// With `moveLeaderOfEpoch`: the server id of the next leader. By default the operator chooses
+    /// a voter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = SERVER_ID_MAX))]
     pub move_leader_to: Option<i32>,
 
-    /// The zone in which the leader should be. It is moved there without a restart, once the ensemble has been ready for a minute or more.
+    /// The zone in which the leader should be. It is moved there without a restart, once the
+    /// ensemble has been ready for a minute or more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub preferred_leader_zone: Option<String>,
@@ -171,15 +178,18 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspended: bool,
 
-    /// Copy every committed transaction to a bucket or a volume. Adding or removing this restarts the members one by one.
+    /// Copy every committed transaction to a bucket or a volume. Adding or removing this restarts
+    /// the members one by one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupSpec>,
 
-    /// Begin with the data of a backup; `{}` means the ensemble's own, if there is one. It has no effect on an ensemble that has volumes.
+    /// Begin with the data of a backup; `{}` means the ensemble's own, if there is one. It has no
+    /// effect on an ensemble that has volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreSpec>,
 
-    /// Other Services and host names that lead to the members, such as those of the servers that they replace.
+    /// Other Services and host names that lead to the members, such as those of the servers that
+    /// they replace.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub aliases: Vec<Alias>,
@@ -188,16 +198,19 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub take_over: Option<TakeOverSpec>,
 
-    /// Observers in other clusters. Each site gets a Secret to copy there. Adding or removing one restarts no member.
+    /// Observers in other clusters. Each site gets a Secret to copy there. Adding or removing one
+    /// restarts no member.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub sites: Vec<SiteSpec>,
 
-    /// Be a site or a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.
+    /// Be a site or a standby of an ensemble elsewhere: copy its data and serve clients, without
+    /// voting. Only a new ensemble can begin this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follow: Option<FollowSpec>,
 
-    /// Spread the clients evenly after scaling and rollouts; `{}` turns it on. Those that move reconnect, and keep their sessions.
+    /// Spread the clients evenly after scaling and rollouts; `{}` turns it on. Those that move
+    /// reconnect, and keep their sessions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rebalance: Option<RebalanceSpec>,
 
@@ -213,8 +226,9 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default, skip_serializing_if = "ServicesSpec::is_empty")]
     pub services: ServicesSpec,
 
-    /// TLS between the servers and with clients; `{}` turns on both. Without this field clients connect without TLS, and the servers
-    /// use it among themselves unless the ensemble is older than this feature.
+    /// TLS between the servers and with clients; `{}` turns on both. Without this field clients
+    /// connect without TLS, and the servers use it among themselves unless the ensemble is older
+    /// than this feature.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<TlsSpec>,
 
@@ -222,8 +236,8 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sasl: Option<SaslSpec>,
 
-    /// Let applications ask for a subtree with a `ZooKeeperAccess`. Adding this restarts the members one by one. So does removing
-    /// it, after which only ACLs protect the subtrees.
+    /// Let applications ask for a subtree with a `ZooKeeperAccess`. Adding this restarts the
+    /// members one by one. So does removing it, after which only ACLs protect the subtrees.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access: Option<AccessPolicy>,
 
@@ -235,7 +249,8 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default)]
     pub pod_disruption_budget: BudgetSpec,
 
-    /// Create a PodMonitor for this ensemble. The PodMonitor of the operator's chart then leaves it out.
+    /// Create a PodMonitor for this ensemble. The PodMonitor of the operator's chart then leaves it
+    /// out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod_monitor: Option<PodMonitorSettings>,
 }
@@ -277,14 +292,16 @@ pub struct ObserversSpec {
     #[schemars(range(min = 0, max = OBSERVERS_MAX))]
     pub replicas: i32,
 
-    /// Server ids of observers that run elsewhere and that you add with `reconfig`. The operator leaves them in the membership, and
-    /// gives these ids to no new member. It removes any other server that it does not know.
+    /// Server ids of observers that run elsewhere and that you add with `reconfig`. The operator
+    /// leaves them in the membership, and gives these ids to no new member. It removes any other
+    /// server that it does not know.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(range(min = 1, max = SERVER_ID_MAX)))]
     pub external: Vec<i32>,
 
-    /// Let the followers serve the observers however few they are, on port 2191. Eight or more use them anyway. ZooKeeper calls this
-    /// "observer masters". Changing it restarts the members one by one. It has no effect with `local`, whose members cannot share a port.
+    /// Let the followers serve the observers however few they are, on port 2191. Eight or more use
+    /// them anyway. ZooKeeper calls this "observer masters". Changing it restarts the members one
+    /// by one. It has no effect with `local`, whose members cannot share a port.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub via_followers: bool,
 
@@ -311,12 +328,14 @@ pub struct ObserversSpec {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StorageSpec {
-    /// Size of the volume. A larger size expands it. A size below its capacity replaces the members one at a time.
+    /// Size of the volume. A larger size expands it. A size below its capacity replaces the members
+    /// one at a time.
     #[serde(default = "ten_gibibytes")]
     #[schemars(schema_with = "schema::size")]
     pub size: Quantity,
 
-    /// Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
+    /// Storage class. Defaults to the cluster's default class. A change replaces the members one at
+    /// a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub storage_class: Option<String>,
@@ -327,7 +346,8 @@ pub struct StorageSpec {
     #[schemars(length(min = 1, max = 253))]
     pub volume_attributes_class: Option<String>,
 
-    /// A separate volume for the transaction log, so that writing snapshots does not slow it down. Adding or removing it replaces the members one at a time.
+    /// A separate volume for the transaction log, so that writing snapshots does not slow it down.
+    /// Adding or removing it replaces the members one at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<LogStorageSpec>,
 
@@ -344,8 +364,9 @@ pub struct StorageSpec {
     #[schemars(schema_with = "schema::texts")]
     pub annotations: BTreeMap<String, String>,
 
-    /// Use no volume, but an `emptyDir`: a member loses its data with its pod, and gets it back from the others. If most voters lose
-    /// their pods at once, the ensemble stops. If all do, or the only one restarts, ALL DATA IS LOST. The other fields here have no effect then.
+    /// Use no volume, but an `emptyDir`: a member loses its data with its pod, and gets it back
+    /// from the others. If most voters lose their pods at once, the ensemble stops. If all do, or
+    /// the only one restarts, ALL DATA IS LOST. The other fields here have no effect then.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ephemeral: bool,
 }
@@ -354,12 +375,14 @@ pub struct StorageSpec {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LogStorageSpec {
-    /// Size of the volume. A larger size expands it. A size below its capacity replaces the members one at a time.
+    /// Size of the volume. A larger size expands it. A size below its capacity replaces the members
+    /// one at a time.
     #[serde(default = "ten_gibibytes")]
     #[schemars(schema_with = "schema::size")]
     pub size: Quantity,
 
-    /// Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
+    /// Storage class. Defaults to the cluster's default class. A change replaces the members one at
+    /// a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub storage_class: Option<String>,
@@ -408,7 +431,8 @@ pub struct RoleStorageSpec {
     #[schemars(schema_with = "schema::texts")]
     pub annotations: BTreeMap<String, String>,
 
-    /// Use no volume, but an `emptyDir`. Voters can then lose all data; see `spec.storage.ephemeral`.
+    /// Use no volume, but an `emptyDir`. Voters can then lose all data; see
+    /// `spec.storage.ephemeral`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ephemeral: Option<bool>,
 }
@@ -440,8 +464,8 @@ pub enum Retention {
     /// The data is deleted, and a new member may reuse the server id.
     #[default]
     Delete,
-    /// The data is kept. An observer resumes with it when observers are scaled up again; a voter's server id stays
-    /// reserved.
+    /// The data is kept. An observer resumes with it when observers are scaled up again; a voter's
+    /// server id stays reserved.
     Retain,
 }
 

@@ -14,26 +14,31 @@ use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FollowSpec {
-    /// The Secret that the source has made for this site, copied into this namespace. With `local`, a folder beside the manifest.
+    /// The Secret that the source has made for this site, copied into this namespace. With `local`,
+    /// a folder beside the manifest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub secret_name: Option<String>,
 
-    /// With `secretName`: also run `spec.voters`, without a vote, so that the site can be promoted. Otherwise it has only observers.
+    /// With `secretName`: also run `spec.voters`, without a vote, so that the site can be promoted.
+    /// Otherwise it has only observers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_promotion: bool,
 
-    /// In place of a Secret: all voters of the source by server id, each as `host:2888:3888`. Add `;PORT` if its client port is not 2181.
+    /// In place of a Secret: all voters of the source by server id, each as `host:2888:3888`. Add
+    /// `;PORT` if its client port is not 2181.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::texts")]
     pub servers: BTreeMap<String, String>,
 
-    /// With `servers`: the lowest server id for new members. Defaults to 51, 101 and so on, above the source's. Two standbys must not share ids.
+    /// With `servers`: the lowest server id for new members. Defaults to 51, 101 and so on, above
+    /// the source's. Two standbys must not share ids.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = SERVER_ID_MAX))]
     pub first_id: Option<u32>,
 
-    /// Become an ensemble of its own, for good: the stopped source's last zxid in quotes, or `latest` to accept a loss. `zke promote` sets it.
+    /// Become an ensemble of its own, for good: the stopped source's last zxid in quotes, or
+    /// `latest` to accept a loss. `zke promote` sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 18), regex(pattern = "^(latest|0x[0-9a-f]+)$"))]
     pub promote_at: Option<String>,
@@ -43,7 +48,8 @@ pub struct FollowSpec {
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FollowStatus {
-    /// `SourceDown` if no server of either side serves, and most of the source's do not answer. `Promoted` is recorded before any member is.
+    /// `SourceDown` if no server of either side serves, and most of the source's do not answer.
+    /// `Promoted` is recorded before any member is.
     pub state: FollowState,
     /// The source's voters. They stay in force if `spec.follow` is removed.
     pub servers: BTreeMap<String, String>,
@@ -62,7 +68,8 @@ pub struct FollowStatus {
     /// The standby is known to have every write up to this time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub complete_until: Option<Time>,
-    /// The value of `promoteAt`, once it has been used, or seen while the source ran. It approves nothing any more.
+    /// The value of `promoteAt`, once it has been used, or seen while the source ran. It approves
+    /// nothing any more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub spent_consent: Option<String>,
 }
@@ -85,7 +92,8 @@ impl FollowStatus {
         self.state != FollowState::Promoted
     }
 
-    /// The loss of a promotion, in words. The source may have gone on unseen, so a number is a lower bound.
+    /// The loss of a promotion, in words. The source may have gone on unseen, so a number is a
+    /// lower bound.
     pub fn loss(&self) -> String {
         let (own, source) = (zxid_in(&self.zxid), zxid_in(&self.source_zxid));
         let known = match own.zip(source).filter(|(own, source)| own < source) {

@@ -24,7 +24,8 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
-    /// When the members were last queried. It is only written together with other changes, so it may lag behind.
+    /// When the members were last queried. It is only written together with other changes, so it
+    /// may lag behind.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_at: Option<Time>,
 
@@ -35,7 +36,8 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub advice: Vec<Advice>,
 
-    /// The storage whose claims are all bound, so that `ephemeral` cannot change: `voters`, `voters.log`, `observers`, `observers.log`.
+    /// The storage whose claims are all bound, so that `ephemeral` cannot change: `voters`,
+    /// `voters.log`, `observers`, `observers.log`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 4), inner(length(max = 16)))]
     pub bound_storage: Vec<String>,
@@ -48,10 +50,11 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_ids: Option<ServerIds>,
 
-    /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-    /// `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
-    /// `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
-    /// `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
+    /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.
+    /// Only while they apply: `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
+    /// `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
+    /// `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
+    /// `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
 
@@ -71,16 +74,18 @@ pub struct ZooKeeperEnsembleStatus {
     /// How often the leader has changed since the ensemble was created, and why.
     pub leader_changes: LeaderChanges,
 
-    /// The members that the ensemble was first started with. Recorded before any of them is created.
+    /// The members that the ensemble was first started with. Recorded before any of them is
+    /// created.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initial: Option<MembershipStatus>,
 
-    /// The last valid spec with its defaults, as JSON. The operator follows it while `spec` is invalid.
+    /// The last valid spec with its defaults, as JSON. The operator follows it while `spec` is
+    /// invalid.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accepted_spec: Option<String>,
 
-    /// The image and settings that the members were last ready with, as JSON. While a rollout is stopped, a pod that has to be
-    /// made again gets these.
+    /// The image and settings that the members were last ready with, as JSON. While a rollout is
+    /// stopped, a pod that has to be made again gets these.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub working_template: Option<String>,
 
@@ -88,8 +93,8 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub membership: Option<MembershipStatus>,
 
-    /// UID of the earlier ensemble of this name whose volumes this one has taken over. Recorded before any of them is
-    /// used.
+    /// UID of the earlier ensemble of this name whose volumes this one has taken over. Recorded
+    /// before any of them is used.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claims_of: Option<String>,
 
@@ -107,11 +112,13 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observers_selector: Option<String>,
 
-    /// The recommended connect string, which leads to every member. It is the `connect` of the ConfigMap.
+    /// The recommended connect string, which leads to every member. It is the `connect` of the
+    /// ConfigMap.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect_string: Option<String>,
 
-    /// The state of TLS. Not set for an ensemble that is older than this feature and does not use it.
+    /// The state of TLS. Not set for an ensemble that is older than this feature and does not use
+    /// it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<TlsStatus>,
 
@@ -131,7 +138,8 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sites: Vec<SiteStatus>,
 
-    /// The copies of the data, the best one first. Only after `QuorumLost`, until the recovery is done.
+    /// The copies of the data, the best one first. Only after `QuorumLost`, until the recovery is
+    /// done.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<CopyStatus>,
 
@@ -139,12 +147,13 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryStatus>,
 
-    /// The value of `spec.repair.recoverFrom`, once it has been used or refused. It approves nothing any more.
+    /// The value of `spec.repair.recoverFrom`, once it has been used or refused. It approves
+    /// nothing any more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub spent_consent: Option<RecoverFrom>,
 
-    /// True while members are being restarted for a new release of the operator. Other ensembles wait until all are
-    /// back.
+    /// True while members are being restarted for a new release of the operator. Other ensembles
+    /// wait until all are back.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub updating: bool,
 
@@ -171,7 +180,8 @@ impl ZooKeeperEnsembleStatus {
         all.find(|it| it.type_ == kind && it.status == status)
     }
 
-    /// The members for a table: all, or without the observers that [`Summary::observers_overview`] sums up.
+    /// The members for a table: all, or without the observers that [`Summary::observers_overview`]
+    /// sums up.
     pub fn listed_members(&self) -> impl Iterator<Item = &MemberStatus> + Clone {
         let overview = self.summary.observers_overview.as_ref();
         self.members.iter().filter(move |member| {
@@ -196,7 +206,8 @@ impl ZooKeeperEnsembleStatus {
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Summary {
-    /// Voters that serve, of those that the manifest asks for: `2/3`. It is `?` while the members cannot be observed.
+    /// Voters that serve, of those that the manifest asks for: `2/3`. It is `?` while the members
+    /// cannot be observed.
     pub voters: String,
     /// The same for observers.
     pub observers: String,
@@ -210,7 +221,8 @@ pub struct Summary {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]
     pub leader: Option<u32>,
-    /// The version of the members that serve, or served last. During an upgrade there are several, separated by commas.
+    /// The version of the members that serve, or served last. During an upgrade there are several,
+    /// separated by commas.
     pub version: String,
     /// The reason of the most urgent condition; `AtRest` if all is well.
     pub reason: String,
@@ -312,8 +324,8 @@ pub struct MemberStatus {
     pub id: u32,
     /// The role it should have: `voter` or `observer`.
     pub role: String,
-    /// `leader`, `follower` or `observer`; otherwise why it is none of these: `starting`, `electing`, `stopped`,
-    /// `unreachable`, `failed`, …
+    /// `leader`, `follower` or `observer`; otherwise why it is none of these: `starting`,
+    /// `electing`, `stopped`, `unreachable`, `failed`, …
     pub state: String,
     /// Last transaction that it has applied, for example `0x100000002`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -362,7 +374,8 @@ pub struct MemberStatus {
     pub usage: Option<UsageStatus>,
 }
 
-/// The load on a member, and what it takes up. Except for `sessions`, a figure stays until it is off by a tenth and more than noise.
+/// The load on a member, and what it takes up. Except for `sessions`, a figure stays until it is
+/// off by a tenth and more than noise.
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UsageStatus {

@@ -15,16 +15,19 @@ use crate::membership::ServerId;
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Alias {
-    /// Name of the Service. If it exists, the members are added to its endpoints. Otherwise the operator creates it.
+    /// Name of the Service. If it exists, the members are added to its endpoints. Otherwise the
+    /// operator creates it.
     #[schemars(length(min = 1, max = 63))]
     pub service: String,
 
-    /// For a headless Service: with `zk`, the host names `zk-0`, `zk-1` and so on each lead to a voter.
+    /// For a headless Service: with `zk`, the host names `zk-0`, `zk-1` and so on each lead to a
+    /// voter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 61))]
     pub hosts: Option<String>,
 
-    /// List the voters under these host names in `/zookeeper/config`. Solr expects that, and Curator moves to them.
+    /// List the voters under these host names in `/zookeeper/config`. Solr expects that, and
+    /// Curator moves to them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub advertise: bool,
 }
@@ -37,17 +40,19 @@ pub struct TakeOverSpec {
     #[schemars(length(min = 1, max = 61))]
     pub stateful_set: String,
 
-    /// How many of its servers to replace. Raise it to go on, lower it to go back. By default none, or all with `finish`.
+    /// How many of its servers to replace. Raise it to go on, lower it to go back. By default none,
+    /// or all with `finish`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 9))]
     pub seats: Option<i32>,
 
-    /// Once all seats are taken, make this an ordinary ensemble. After that no seat can be given back.
+    /// Once all seats are taken, make this an ordinary ensemble. After that no seat can be given
+    /// back.
     #[serde(default)]
     pub finish: bool,
 
-    /// How long DNS, clients and servers together may remember an address. After a name has moved, no server stops for this
-    /// long. By default `90s`.
+    /// How long DNS, clients and servers together may remember an address. After a name has moved,
+    /// no server stops for this long. By default `90s`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub dns_wait: Option<String>,
@@ -82,7 +87,8 @@ pub enum Progress {
     Over,
 }
 
-/// The record of a take-over. A ConfigMap keeps it as JSON, since members cannot start without it, even if the status is lost.
+/// The record of a take-over. A ConfigMap keeps it as JSON, since members cannot start without it,
+/// even if the status is lost.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Record {
@@ -111,7 +117,8 @@ pub enum Phase {
     Moving,
     /// No seat can go back. The members still call each other by the old names.
     Finishing,
-    /// The membership has the members' own names, which their certificates prove. They get the session secret and TLS.
+    /// The membership has the members' own names, which their certificates prove. They get the
+    /// session secret and TLS.
     Renamed,
 }
 
@@ -144,7 +151,8 @@ pub fn is_client_port(port: &ServicePort) -> bool {
     port.port == 2181 || port.target_port.iter().any(|it| targets.contains(it))
 }
 
-/// True if an ensemble is being deleted, and that does not wait for its seats. In the foreground, its pods go at once all the same.
+/// True if an ensemble is being deleted, and that does not wait for its seats. In the foreground,
+/// its pods go at once all the same.
 pub fn is_going(ensemble: &ObjectMeta) -> bool {
     let has = |name: &str| ensemble.finalizers.iter().flatten().any(|it| it == name);
     ensemble.deletion_timestamp.is_some() && (!has(FINALIZER) || has("foregroundDeletion"))

@@ -1,4 +1,5 @@
-//! `spec.tls` and `status.tls`: which connections are encrypted, and where the certificates come from.
+//! `spec.tls` and `status.tls`: which connections are encrypted, and where the certificates come
+//! from.
 
 // KubeSchema copies each struct into a function, where `pub` reaches nothing.
 #![allow(unreachable_pub)]
@@ -18,7 +19,8 @@ pub struct TlsSpec {
     #[serde(default)]
     pub servers: ServersTls,
 
-    /// TLS with clients. `Optional` accepts both kinds on the same port, so that applications can move one by one.
+    /// TLS with clients. `Optional` accepts both kinds on the same port, so that applications can
+    /// move one by one.
     #[serde(default)]
     pub clients: ClientsTls,
 
@@ -26,7 +28,8 @@ pub struct TlsSpec {
     #[serde(default)]
     pub allow_anonymous_clients: bool,
 
-    /// Get the certificates from this issuer of cert-manager. By default the operator has a CA for this ensemble alone.
+    /// Get the certificates from this issuer of cert-manager. By default the operator has a CA for
+    /// this ensemble alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
 
@@ -35,18 +38,20 @@ pub struct TlsSpec {
     #[schemars(length(max = 7), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub certificate_lifetime: Option<String>,
 
-    /// Lifetime of the operator's CA, at least three times that of the certificates, and twice the sum of theirs and the grace
-    /// period. Defaults to `87600h`, which is ten years.
+    /// Lifetime of the operator's CA, at least three times that of the certificates, and twice the
+    /// sum of theirs and the grace period. Defaults to `87600h`, which is ten years.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 7), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub ca_lifetime: Option<String>,
 
-    /// Time that clients get to load their changed Secret, in each of two phases of a change of the CA. Defaults to `24h`.
+    /// Time that clients get to load their changed Secret, in each of two phases of a change of the
+    /// CA. Defaults to `24h`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 7), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub client_grace_period: Option<String>,
 
-    /// Change this value to have the operator's CA issue new certificates; the current time is a good value.
+    /// Change this value to have the operator's CA issue new certificates; the current time is a
+    /// good value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub certificates_renewed_at: Option<String>,
@@ -101,11 +106,13 @@ pub struct IssuerRef {
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TlsStatus {
-    /// The connections between servers that members are started with. Recorded before any of them is restarted.
+    /// The connections between servers that members are started with. Recorded before any of them
+    /// is restarted.
     pub servers: Servers,
     /// The connections of clients that members are started with.
     pub clients: Clients,
-    /// True if the servers use TLS among themselves even without `spec.tls`. Decided when the ensemble is created.
+    /// True if the servers use TLS among themselves even without `spec.tls`. Decided when the
+    /// ensemble is created.
     pub by_default: bool,
     /// True while the ensemble has Certificates of cert-manager.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -113,7 +120,8 @@ pub struct TlsStatus {
     /// The phase of a change of the CA: `TrustingBoth`, `ReplacingCertificates` or `DroppingOld`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_change: Option<String>,
-    /// The end of the time that clients get to load their Secret. The change of the CA continues then.
+    /// The end of the time that clients get to load their Secret. The change of the CA continues
+    /// then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waits_for_clients_until: Option<Time>,
     /// When the first of the certificates expires.

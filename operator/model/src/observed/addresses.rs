@@ -1,4 +1,5 @@
-//! The addresses that clients are given. The ConfigMap, the status, `zke` and the page all have these.
+//! The addresses that clients are given. The ConfigMap, the status, `zke` and the page all have
+//! these.
 
 use super::Observed;
 use crate::crd::status::ServerIds;
@@ -7,7 +8,8 @@ use crate::membership::{Role, ServerId};
 impl Observed {
     /// The recommended connect string; `None` before there is a voter, unless this is a site.
     ///
-    /// A client keeps its list for as long as it runs. So on Kubernetes one entry stands for all observers, also for later ones.
+    /// A client keeps its list for as long as it runs. So on Kubernetes one entry stands for all
+    /// observers, also for later ones.
     pub fn connect_string(&self) -> Option<String> {
         if self.services.observers_address.is_none() {
             let members = self.members.values().filter(|it| !it.retired);
@@ -22,7 +24,8 @@ impl Observed {
         }
     }
 
-    /// The connect string of one role. A new member is listed once it is in the membership, where a standby's never are.
+    /// The connect string of one role. A new member is listed once it is in the membership, where a
+    /// standby's never are.
     pub fn addresses_of(&self, role: Role) -> Option<String> {
         let members = self.members.iter().filter(|(id, it)| match self.standby() {
             Some(_) => !it.retired && it.role == role,
@@ -31,8 +34,9 @@ impl Observed {
         joined(members.map(|(_, it)| it.address.client()))
     }
 
-    /// The ids for up to `count` new members, out of the `free` ones. Clients may still have the address of a
-    /// former voter as their only way to a voter, so an id keeps its role while there is another.
+    /// The ids for up to `count` new members, out of the `free` ones. Clients may still have the
+    /// address of a former voter as their only way to a voter, so an id keeps its role while there
+    /// is another.
     pub(crate) fn choose_ids(
         &self,
         role: Role,

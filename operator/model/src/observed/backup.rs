@@ -3,7 +3,8 @@
 use k8s_openapi::jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// The shipper's answer at `/state`. The first four fields describe the bucket, and are filled in even while no member answers.
+/// The shipper's answer at `/state`. The first four fields describe the bucket, and are filled in
+/// even while no member answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Shipper {
@@ -83,7 +84,8 @@ impl Task {
 }
 
 impl Backup {
-    /// Combines a shipper's state with its answer. One that is ending may have other settings, so only its error counts.
+    /// Combines a shipper's state with its answer. One that is ending may have other settings, so
+    /// only its error counts.
     pub fn of(task: Task, answer: Option<Shipper>) -> Self {
         let shipper = match task {
             Task::Running => answer,

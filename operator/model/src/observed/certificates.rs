@@ -1,4 +1,5 @@
-//! The state of an ensemble's certificates, as far as the planner and the status need it. It holds no key.
+//! The state of an ensemble's certificates, as far as the planner and the status need it. It holds
+//! no key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,7 +8,8 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::membership::ServerId;
 
-/// The result of comparing the stored certificates with the manifest, the clock and the members' reports.
+/// The result of comparing the stored certificates with the manifest, the clock and the members'
+/// reports.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Certificates {
     /// The next thing to do for them.

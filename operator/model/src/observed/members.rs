@@ -1,7 +1,8 @@
 //! The members of an ensemble, and who leads them.
 //!
-//! Most questions about one member ask for the leader, which takes a look at all. With two hundred members, a pass would do that
-//! thousands of times. So the answer is kept until somebody takes the members to change them.
+//! Most questions about one member ask for the leader, which takes a look at all. With two hundred
+//! members, a pass would do that thousands of times. So the answer is kept until somebody takes the
+//! members to change them.
 
 use std::collections::{BTreeMap, btree_map};
 use std::fmt;
@@ -47,8 +48,8 @@ impl MemberMap {
             .map(|(id, _)| id)
     }
 
-    /// True if a follower has a newer membership than the leader reported. Only versions of the leader's epoch count, since
-    /// others may be left from before a restore.
+    /// True if a follower has a newer membership than the leader reported. Only versions of the
+    /// leader's epoch count, since others may be left from before a restore.
     fn has_reconfigured(&self, leader: &Member) -> bool {
         let version = |member: &Member| member.answer.as_ref()?.config_version;
         let followers = self.in_state(State::Follower);

@@ -42,29 +42,35 @@ pub use self::{standby as follow, take_over as seats};
 /// The observations of one pass over an ensemble.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Observed {
-    /// The membership that the ensemble was first started with. `None` until it is decided and recorded.
+    /// The membership that the ensemble was first started with. `None` until it is decided and
+    /// recorded.
     pub initial: Option<Membership>,
-    /// The committed membership, as reported by the leader. `None` if unknown, which counts as unsafe.
+    /// The committed membership, as reported by the leader. `None` if unknown, which counts as
+    /// unsafe.
     pub committed: Option<Membership>,
-    /// The last membership known to be committed. Members start with it while the current one is unknown.
+    /// The last membership known to be committed. Members start with it while the current one is
+    /// unknown.
     pub remembered: Option<Membership>,
-    /// UID of the earlier ensemble whose volumes this one has taken over; `None` if they are its own.
+    /// UID of the earlier ensemble whose volumes this one has taken over; `None` if they are its
+    /// own.
     pub claims_of: Option<String>,
     /// Every member that has a volume (with `local`, a folder), running or not.
     pub members: MemberMap,
     /// The ensemble's slot in the update to the operator's new release.
     pub turn: UpdateSlot,
-    /// The request for a volume that the cluster has just refused, for example because of a quota. Other steps then come
-    /// first; one of them may even help.
+    /// The request for a volume that the cluster has just refused, for example because of a quota.
+    /// Other steps then come first; one of them may even help.
     pub volume_refused: Option<VolumeRequest>,
     /// The kinds of steps that have failed lately, under the current manifest.
     pub failed_steps: Vec<&'static str>,
-    /// True if the superuser password has been rejected for minutes, without a restart in that time. Members that know it
-    /// but are not healthy are then no longer waited for.
+    /// True if the superuser password has been rejected for minutes, without a restart in that
+    /// time. Members that know it but are not healthy are then no longer waited for.
     pub password_overdue: bool,
-    /// True if leaders may have come and gone since the last status, because no operator was watching.
+    /// True if leaders may have come and gone since the last status, because no operator was
+    /// watching.
     pub unwatched: bool,
-    /// True if the ensemble has been ready under one leader for so long that a better one is worth an election.
+    /// True if the ensemble has been ready under one leader for so long that a better one is worth
+    /// an election.
     pub is_calm: bool,
     /// The roles whose template is not known to work.
     pub untried_roles: Vec<Role>,
@@ -116,43 +122,48 @@ pub enum VolumeRequest {
 /// An observed member.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Member {
-    /// The role it should have, recorded when it was created. A future voter has the role of a voter here while it is
-    /// still an observer in the membership.
+    /// The role it should have, recorded when it was created. A future voter has the role of a
+    /// voter here while it is still an observer in the membership.
     pub role: Role,
-    /// True if it was created together with the ensemble. Only founders may start with the initial membership, because
-    /// a later member has an empty disk.
+    /// True if it was created together with the ensemble. Only founders may start with the initial
+    /// membership, because a later member has an empty disk.
     pub founder: bool,
     /// True if it has never had a volume. So the member has never run.
     pub unprovisioned: bool,
-    /// True if it was scaled down and its data kept. It is not started again, and its id stays reserved.
+    /// True if it was scaled down and its data kept. It is not started again, and its id stays
+    /// reserved.
     pub retired: bool,
     /// The address of the member.
     pub address: Address,
     /// The state of its process or pod.
     pub instance: Instance,
-    /// Hash of the template that it runs with, or last ran with. Also `None` if its pod has failed and would be created
-    /// differently now, if it has a toleration that was taken away, or if its `zoo.cfg` was rewritten from another template.
+    /// Hash of the template that it runs with, or last ran with. Also `None` if its pod has failed
+    /// and would be created differently now, if it has a toleration that was taken away, or if its
+    /// `zoo.cfg` was rewritten from another template.
     pub template_hash: Option<String>,
-    /// The part of that hash that depends on the manifest alone, if known. Empty if a toleration was taken away.
+    /// The part of that hash that depends on the manifest alone, if known. Empty if a toleration
+    /// was taken away.
     pub manifest_hash: Option<String>,
     /// Hash of the template that its `zoo.cfg` was written from. It outlasts the pod.
     pub file_hash: Option<String>,
-    /// The stage of TLS that it was started with, and that of its `zoo.cfg` if it differs. Empty if it has no pod or process.
+    /// The stage of TLS that it was started with, and that of its `zoo.cfg` if it differs. Empty if
+    /// it has no pod or process.
     pub stages: Vec<TlsStage>,
-    /// The pod's restart count when it was first seen serving with the current template still pending. If set, that
-    /// template was not meant as a fix for this pod.
+    /// The pod's restart count when it was first seen serving with the current template still
+    /// pending. If set, that template was not meant as a fix for this pod.
     pub served_outdated_at: Option<i32>,
-    /// True if its `zoo.cfg` has the wrong role, might not lead it to the current voters, or would let it begin a
-    /// second history.
+    /// True if its `zoo.cfg` has the wrong role, might not lead it to the current voters, or would
+    /// let it begin a second history.
     pub stale_file: bool,
-    /// True if it was started with an old superuser password. It then rejects changes of the membership.
+    /// True if it was started with an old superuser password. It then rejects changes of the
+    /// membership.
     pub old_password: bool,
     /// Its answer to our query; `None` if it did not answer.
     pub answer: Option<Answer>,
     /// Its report of its data. It is only asked while no member serves.
     pub disk: Option<Disk>,
-    /// True if it was retired because another member replaces it. Its data is then deleted by policy, once it is
-    /// certain that it no longer runs.
+    /// True if it was retired because another member replaces it. Its data is then deleted by
+    /// policy, once it is certain that it no longer runs.
     pub replaced: bool,
     /// True if all its objects are deleted, and only finalizers keep its claims.
     pub is_being_deleted: bool,
@@ -166,12 +177,14 @@ pub struct Member {
     pub held: Option<Advice>,
     /// Why it can never come back with its data. Another member must replace it.
     pub unrecoverable: Option<Unrecoverable>,
-    /// True if its volume was restored from a backup. The latest acknowledged writes may be missing, so an observer must
-    /// not start before there is a leader to learn them from. For voters see [`Observed::is_copy_of_voter`].
+    /// True if its volume was restored from a backup. The latest acknowledged writes may be
+    /// missing, so an observer must not start before there is a leader to learn them from. For
+    /// voters see [`Observed::is_copy_of_voter`].
     pub restored: bool,
     /// Why the cluster ends its pod, if it does.
     pub disruption: Option<Disruption>,
-    /// True if its volume is smaller than the manifest asks for, and its claim asks for another size.
+    /// True if its volume is smaller than the manifest asks for, and its claim asks for another
+    /// size.
     pub undersized: bool,
     /// An expansion of its volume that has not succeeded yet.
     pub expansion: Option<Advice>,
@@ -179,7 +192,8 @@ pub struct Member {
     pub waits_for_wrong_volume: bool,
     /// Why it is to be replaced, once its successor has caught up.
     pub outgoing: Option<Outgoing>,
-    /// True if its log has a volume of its own. `None` until its first start, which follows the manifest.
+    /// True if its log has a volume of its own. `None` until its first start, which follows the
+    /// manifest.
     pub has_log_volume: Option<bool>,
 }
 
@@ -205,14 +219,16 @@ pub struct Answer {
     pub state: State,
     /// Last transaction that it has applied.
     pub zxid: u64,
-    /// The epoch in which it serves, which a learner's zxid shows only after a write. `None` if it did not report one.
+    /// The epoch in which it serves, which a learner's zxid shows only after a write. `None` if it
+    /// did not report one.
     pub epoch: Option<u64>,
-    /// Version of the membership that it has; `None` if it did not report one, or is the only voter and has proposed
-    /// another.
+    /// Version of the membership that it has; `None` if it did not report one, or is the only voter
+    /// and has proposed another.
     pub config_version: Option<u64>,
     /// True if it leads and has proposed a membership that is not committed yet.
     pub proposes: bool,
-    /// True if its disk is full or hangs. It then acknowledges nothing, so no quorum can rely on it.
+    /// True if its disk is full or hangs. It then acknowledges nothing, so no quorum can rely on
+    /// it.
     pub disk_blocked: bool,
     /// The last leader that it has lost, if it reported that.
     pub loss: Option<zoo::answers::Loss>,
@@ -256,21 +272,23 @@ pub enum State {
     Follower,
     /// Observing, in sync and serving.
     Observer,
-    /// The same, but it may not vote yet. It began with an empty or damaged disk, and its history is not confirmed.
-    /// Outside the membership such a server calls itself a follower.
+    /// The same, but it may not vote yet. It began with an empty or damaged disk, and its history
+    /// is not confirmed. Outside the membership such a server calls itself a follower.
     Unconfirmed,
     /// Running but not serving: looking for a leader, or still catching up.
     #[default]
     NotServing,
 }
 
-/// How many transactions a member may be behind and still count as caught up. It is queried a moment after the leader.
+/// How many transactions a member may be behind and still count as caught up. It is queried a
+/// moment after the leader.
 pub const LAG_MAX: u64 = 5_000;
 
 impl Observed {
-    /// Takes the membership that the leader reports, without the `external` observers. No quorum needs them, and changes of the
-    /// membership name only the servers that they concern. A server at the address of a member is that member, whatever the
-    /// manifest says. A future voter needs its id, too.
+    /// Takes the membership that the leader reports, without the `external` observers. No quorum
+    /// needs them, and changes of the membership name only the servers that they concern. A server
+    /// at the address of a member is that member, whatever the manifest says. A future voter needs
+    /// its id, too.
     pub fn set_committed(
         &mut self,
         reported: Option<Membership>,
@@ -289,14 +307,15 @@ impl Observed {
         }
     }
 
-    /// The leader. If several members say that they lead, the one with the newest epoch. `None` if some member serves
-    /// in a newer epoch: then the leader we see is deposed, and the current one did not answer. Also `None` if the
-    /// leader has changed the membership since it answered.
+    /// The leader. If several members say that they lead, the one with the newest epoch. `None` if
+    /// some member serves in a newer epoch: then the leader we see is deposed, and the current one
+    /// did not answer. Also `None` if the leader has changed the membership since it answered.
     pub fn leader(&self) -> Option<ServerId> {
         self.members.leadership().leader
     }
 
-    /// True if the leader has proposed another membership. A quorum of that one is needed, too, and its voters are unknown.
+    /// True if the leader has proposed another membership. A quorum of that one is needed, too, and
+    /// its voters are unknown.
     pub fn is_reconfiguring(&self) -> bool {
         let leader = self.leader().and_then(|id| self.members.get(&id));
         let answer = leader.and_then(|leader| leader.answer.as_ref());
@@ -319,8 +338,8 @@ impl Observed {
         self.in_sync(id) && self.members.get(&id).is_some_and(stays)
     }
 
-    /// True if a member serves in the role that it has in the committed membership, has caught up, has that membership,
-    /// and can write to its disk.
+    /// True if a member serves in the role that it has in the committed membership, has caught up,
+    /// has that membership, and can write to its disk.
     pub fn in_sync(&self, id: ServerId) -> bool {
         let (Some(member), Some(committed)) = (self.members.get(&id), &self.committed) else {
             return self.standby().is_some() && self.keeps_up(id);
@@ -341,12 +360,13 @@ impl Observed {
             && self.lag(id).is_some_and(|lag| lag <= LAG_MAX)
     }
 
-    /// True if a member is in the leader's epoch. Only the epoch shows that a member follows a deposed leader.
+    /// True if a member is in the leader's epoch. Only the epoch shows that a member follows a
+    /// deposed leader.
     pub(crate) fn is_with_leader(&self, id: ServerId) -> bool {
         self.members.get(&id).is_some_and(|member| {
             let is_in_epoch = self.leader_zxid().map(epoch) == Some(member.epoch());
-            // A deposed leader may be silent. So a member that reports no epoch must have some of what is written in the
-            // current one.
+            // A deposed leader may be silent. So a member that reports no epoch must have some of
+            // what is written in the current one.
             let reports_none = member.answer.as_ref().is_some_and(|it| it.epoch.is_none());
             self.members
                 .leadership()
@@ -356,7 +376,8 @@ impl Observed {
         })
     }
 
-    /// True if a member is healthy and Services send clients to it, because the kubelet finds it ready.
+    /// True if a member is healthy and Services send clients to it, because the kubelet finds it
+    /// ready.
     pub fn ready(&self, id: ServerId) -> bool {
         let member = self.members.get(&id);
         self.healthy(id) && member.is_some_and(|member| member.pod.ready != Some(false))
@@ -382,7 +403,8 @@ impl Observed {
         self.members.get(&id).is_some_and(Member::is_outgoing)
     }
 
-    /// True if a voter serves without a vote, as an observer. It has lost its data, and votes again only after a while.
+    /// True if a voter serves without a vote, as an observer. It has lost its data, and votes again
+    /// only after a while.
     pub fn lacks_vote(&self, id: ServerId) -> bool {
         let member = self.members.get(&id);
         self.votes(id)
@@ -390,16 +412,17 @@ impl Observed {
             && member.is_some_and(|member| member.state().is_some_and(State::observes))
     }
 
-    /// True if a voter lacks its vote, or if its pod is ready and the answer that would tell is missing. Silence only
-    /// counts for a while, so that an operator that reaches nobody does not forbid drains for ever.
+    /// True if a voter lacks its vote, or if its pod is ready and the answer that would tell is
+    /// missing. Silence only counts for a while, so that an operator that reaches nobody does not
+    /// forbid drains for ever.
     pub fn may_lack_vote(&self, id: ServerId) -> bool {
         let may_wait = |member: &Member| member.is_unheard() && member.pod.is_joining;
         self.lacks_vote(id) || self.members.get(&id).is_some_and(may_wait)
     }
 
-    /// True if a voter would start from a backup. It would use the membership of that time, in which it might be a quorum,
-    /// alone or with other copies. If it was an observer then, it would vote without the writes that it has acknowledged
-    /// since. So a new member takes its place.
+    /// True if a voter would start from a backup. It would use the membership of that time, in
+    /// which it might be a quorum, alone or with other copies. If it was an observer then, it would
+    /// vote without the writes that it has acknowledged since. So a new member takes its place.
     pub fn is_copy_of_voter(&self, id: ServerId) -> bool {
         let votes = self.votes(id);
         self.members.get(&id).is_some_and(|member| {
@@ -414,8 +437,9 @@ impl Observed {
         committed.is_some_and(|committed| committed.servers.keys().all(|id| self.ready(*id)))
     }
 
-    /// How many transactions a member is behind the leader, if known. A learner that has taken none since the leader's
-    /// epoch began still shows a zxid of the previous epoch; it lacks all that the leader has proposed since.
+    /// How many transactions a member is behind the leader, if known. A learner that has taken none
+    /// since the leader's epoch began still shows a zxid of the previous epoch; it lacks all that
+    /// the leader has proposed since.
     pub fn lag(&self, id: ServerId) -> Option<u64> {
         let leader = self.leader_zxid().or_else(|| self.standby()?.leader_zxid)?;
         let member = self.members.get(&id)?.answer.as_ref()?.zxid;
@@ -520,11 +544,12 @@ impl Member {
             .is_some_and(|why| lost.contains(why))
     }
 
-    /// True if it has served nobody for a while: it says that it does not serve, or is silent, and the kubelet has
-    /// found it not ready repeatedly. A member that has only just lost its leader is not idle, since it is about to
-    /// find another. Neither is one that has only just started.
+    /// True if it has served nobody for a while: it says that it does not serve, or is silent, and
+    /// the kubelet has found it not ready repeatedly. A member that has only just lost its leader
+    /// is not idle, since it is about to find another. Neither is one that has only just started.
     pub fn is_idle(&self) -> bool {
-        // A sidecar may be why the pod is not ready. The last probe on a node that is not ready may be very old.
+        // A sidecar may be why the pod is not ready. The last probe on a node that is not ready may
+        // be very old.
         let trouble = self.trouble.as_ref().map(|trouble| trouble.kind);
         let passes_probe = self.pod.server_ready && trouble != Some(TroubleKind::Node);
         match self.state() {
@@ -535,15 +560,17 @@ impl Member {
         }
     }
 
-    /// True if neither it nor its node is reachable. Kubernetes then marks its pod not ready, even if it serves. The
-    /// node cache may lag, so a pod that is not ready also counts if the kubelet last reported its server as ready.
+    /// True if neither it nor its node is reachable. Kubernetes then marks its pod not ready, even
+    /// if it serves. The node cache may lag, so a pod that is not ready also counts if the kubelet
+    /// last reported its server as ready.
     pub fn is_cut_off(&self) -> bool {
         let trouble = self.trouble.as_ref().map(|trouble| trouble.kind);
         let is_overruled = self.pod.server_ready && self.pod.ready == Some(false);
         self.answer.is_none() && (trouble == Some(TroubleKind::Node) || is_overruled)
     }
 
-    /// True if it is about to end. On a node that is not ready a pod may never end, so nothing waits for that.
+    /// True if it is about to end. On a node that is not ready a pod may never end, so nothing
+    /// waits for that.
     pub fn ends_soon(&self) -> bool {
         let trouble = self.trouble.as_ref().map(|trouble| trouble.kind);
         self.instance == Instance::Stopping && trouble != Some(TroubleKind::Node)

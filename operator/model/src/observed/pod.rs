@@ -19,15 +19,18 @@ pub struct PodFacts {
     pub restarts: i32,
     /// True if the kubelet's readiness probe succeeds; `None` if there is no probe.
     pub ready: Option<bool>,
-    /// True if the kubelet last reported the server's container as ready. The pod may still be marked not ready,
-    /// because its node is unreachable or because of another container.
+    /// True if the kubelet last reported the server's container as ready. The pod may still be
+    /// marked not ready, because its node is unreachable or because of another container.
     pub server_ready: bool,
-    /// True if its server has started so recently that it may still be looking for the others, or waiting for its vote. Or
-    /// its node has come back, or its last answer came, so recently that it may serve though nobody says so.
+    /// True if its server has started so recently that it may still be looking for the others, or
+    /// waiting for its vote. Or its node has come back, or its last answer came, so recently that
+    /// it may serve though nobody says so.
     pub is_joining: bool,
-    /// True if it was deleted so recently that it may still shut down normally. Later it may be stuck, for example on its volume.
+    /// True if it was deleted so recently that it may still shut down normally. Later it may be
+    /// stuck, for example on its volume.
     pub is_just_deleted: bool,
-    /// True if its server has started so recently that DNS caches may still have the address of its last pod.
+    /// True if its server has started so recently that DNS caches may still have the address of its
+    /// last pod.
     pub has_new_address: bool,
     /// How far the operator has taken it out of the Services.
     pub withdrawal: Withdrawal,
@@ -79,7 +82,8 @@ pub enum Resize {
     Pending,
 }
 
-/// The Services whose addresses clients have been given. They stay, because clients keep an address for as long as they run.
+/// The Services whose addresses clients have been given. They stay, because clients keep an address
+/// for as long as they run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Services {
     /// The host name of each member's own Service, also of former members.

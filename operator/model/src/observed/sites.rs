@@ -20,7 +20,8 @@ pub struct Sites {
 }
 
 impl Sites {
-    /// The address that a site is to call. The one on record bridges a gap, in which all sites would be told to fetch a new Secret.
+    /// The address that a site is to call. The one on record bridges a gap, in which all sites
+    /// would be told to fetch a new Secret.
     pub(crate) fn address_of(&self, site: &SiteSpec) -> Option<String> {
         let recorded = || self.record(&site.name)?.address.clone();
         site.address
@@ -44,8 +45,8 @@ impl Observed {
         self.certificates.sites.iter().find(|it| it.name == site)
     }
 
-    /// The value of `sites` in `zoo.cfg`, which only voters get. It is no part of a template, so a site comes and goes without a
-    /// restart.
+    /// The value of `sites` in `zoo.cfg`, which only voters get. It is no part of a template, so a
+    /// site comes and goes without a restart.
     pub fn admitted_sites(&self, role: Role) -> Option<String> {
         let sites = self
             .certificates
@@ -56,7 +57,8 @@ impl Observed {
         entries.reduce(|all, one| format!("{all},{one}"))
     }
 
-    /// Adds the keys of a site's member, whose Secret's files are in `dir`. They end with the promotion.
+    /// Adds the keys of a site's member, whose Secret's files are in `dir`. They end with the
+    /// promotion.
     pub fn add_site_keys(&self, dir: &str, keys: &mut BTreeMap<String, String>) {
         if self.home().is_some() {
             keys.insert(SITE_DIR.into(), dir.into());

@@ -1,4 +1,5 @@
-//! The facts about a standby and its source, and the lines of `zoo.cfg` that make a member part of one.
+//! The facts about a standby and its source, and the lines of `zoo.cfg` that make a member part of
+//! one.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +54,8 @@ impl Observed {
             .or(self.standby().and(self.initial.as_ref()))
     }
 
-    /// The servers for the `zoo.cfg` of a standby's member: the source's voters, and itself as an observer.
+    /// The servers for the `zoo.cfg` of a standby's member: the source's voters, and itself as an
+    /// observer.
     pub fn standby_list(&self, id: ServerId) -> Option<Membership> {
         let mut list = source(&self.standby()?.record.servers);
         let (role, address) = (Role::Observer, self.members.get(&id)?.address.clone());
@@ -61,8 +63,8 @@ impl Observed {
         Some(list)
     }
 
-    /// Applies a standby's rules to the makings of a member's `zoo.cfg`. Returns the role to write, and the servers that it must list
-    /// in place of the membership.
+    /// Applies a standby's rules to the makings of a member's `zoo.cfg`. Returns the role to write,
+    /// and the servers that it must list in place of the membership.
     pub fn as_standby(
         &self,
         id: ServerId,
@@ -76,7 +78,8 @@ impl Observed {
         )
     }
 
-    /// Adds the keys of a standby, or of a promoted one. They are no part of a template, so a promotion restarts nobody.
+    /// Adds the keys of a standby, or of a promoted one. They are no part of a template, so a
+    /// promotion restarts nobody.
     pub fn add_standby_keys(&self, keys: &mut BTreeMap<String, String>) {
         // A recovery may go back to before the promotion.
         let follow = self

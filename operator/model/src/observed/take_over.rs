@@ -1,6 +1,8 @@
-//! The StatefulSet that is being taken over. A seat is a server id together with the host name of one of its pods.
+//! The StatefulSet that is being taken over. A seat is a server id together with the host name of
+//! one of its pods.
 //!
-//! Its servers are among the members of [`super::Observed`], so leader, lag and health mean what they always do.
+//! Its servers are among the members of [`super::Observed`], so leader, lag and health mean what
+//! they always do.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,12 +42,14 @@ pub struct Seats {
     pub holds_deletion: bool,
     /// True if some member's membership has an old name.
     pub has_old_names: bool,
-    /// The record of a take-over whose members have their own names, as long as its StatefulSet exists.
+    /// The record of a take-over whose members have their own names, as long as its StatefulSet
+    /// exists.
     pub left_behind: Option<Record>,
 }
 
 impl Seats {
-    /// True if the StatefulSet has pods of its own. Those beyond the seats of the record are not read.
+    /// True if the StatefulSet has pods of its own. Those beyond the seats of the record are not
+    /// read.
     pub(crate) fn has_old_pods(&self, record: &Record) -> bool {
         self.replicas > record.seats || self.pods.values().any(|it| *it == Occupant::Server)
     }
@@ -68,13 +72,15 @@ pub enum Names {
 pub enum Occupant {
     /// The StatefulSet's own.
     Server,
-    /// Ours, which never runs. It comes with the task that lets the old server return, without its data.
+    /// Ours, which never runs. It comes with the task that lets the old server return, without its
+    /// data.
     Placeholder(Task),
     /// The same, with the task that keeps the old server from starting.
     Sealed(Task),
 }
 
-/// Checks that a StatefulSet can be taken over. One of its servers has this `config` in `/zookeeper/config`.
+/// Checks that a StatefulSet can be taken over. One of its servers has this `config` in
+/// `/zookeeper/config`.
 pub fn record_of(set: &StatefulSet, config: &str) -> Result<Record, String> {
     let spec = set.spec.clone();
     let listed = Membership::parse(config)
@@ -122,7 +128,8 @@ pub fn replicas(set: &StatefulSet) -> u32 {
     set.spec.replicas.map_or(1, i32::unsigned_abs)
 }
 
-/// The advice to change only the image, if one of ours has the variables, paths and programs that the pods use.
+/// The advice to change only the image, if one of ours has the variables, paths and programs that
+/// the pods use.
 pub(crate) fn image_change(set: &StatefulSet) -> Option<String> {
     let pod = set.spec.template.spec.as_ref()?;
     let (server, tag) = pod

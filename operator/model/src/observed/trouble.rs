@@ -60,8 +60,8 @@ pub enum Unrecoverable {
     VolumeLost,
     /// The server itself has reported damaged data, several times in a row.
     StorageDamaged,
-    /// Its node has not been ready for longer than the manifest allows. Holds the node in words, for example `its node
-    /// n2`.
+    /// Its node has not been ready for longer than the manifest allows. Holds the node in words,
+    /// for example `its node n2`.
     NodeLost(String),
     /// A user has asked for its replacement, and it is down.
     Requested,

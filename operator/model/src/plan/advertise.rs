@@ -1,7 +1,8 @@
 //! Keeps the members' client addresses in the membership, or out of it.
 //!
-//! Curator replaces its connect string by these addresses, and moves to them at once. So either all members are listed or none,
-//! and a new one only when it serves. A client outside the cluster can reach none of them.
+//! Curator replaces its connect string by these addresses, and moves to them at once. So either all
+//! members are listed or none, and a new one only when it serves. A client outside the cluster can
+//! reach none of them.
 
 use super::take_over::SeatStep;
 use super::take_over::names::advertised;
@@ -10,7 +11,8 @@ use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles}
 use crate::observed::Observed;
 use crate::wanted::cluster::Cluster;
 
-/// The lines that a step adds to the membership or changes in it. `address_of` tells where a server is.
+/// The lines that a step adds to the membership or changes in it. `address_of` tells where a server
+/// is.
 pub fn written_by(
     step: &Step,
     cluster: &Cluster,
@@ -39,7 +41,8 @@ pub fn written_by(
     }
 }
 
-/// Rewrites the lines once all members are healthy, and have loaded the certificates with their names. Nothing waits for that.
+/// Rewrites the lines once all members are healthy, and have loaded the certificates with their
+/// names. Nothing waits for that.
 pub(super) fn rule(cluster: &Cluster, observed: &Observed, committed: &Membership) -> Verdict {
     let own = |id: &ServerId| observed.members.get(id).map(|it| &it.address);
     let differs = |(id, server): (&ServerId, &Server)| {

@@ -1,11 +1,13 @@
-//! The canary period of a new template: one pod must stay ready with it for a while before the next one gets it. A container that restarts
-//! stops the rollout, also later on.
+//! The canary period of a new template: one pod must stay ready with it for a while before the next
+//! one gets it. A container that restarts stops the rollout, also later on.
 //!
-//! For example, 1, 2 and 3 vote, 2 leads, and the new template has too little memory. A follower, say 1, gets it first, and is ready after
-//! five seconds. 3 does not get it yet. If the kernel kills 1 within the period, 2 and 3 keep their pods, and remain a quorum.
-//! Without the period, 3 would be restarting at that moment, and 2 would be alone.
+//! For example, 1, 2 and 3 vote, 2 leads, and the new template has too little memory. A follower,
+//! say 1, gets it first, and is ready after five seconds. 3 does not get it yet. If the kernel
+//! kills 1 within the period, 2 and 3 keep their pods, and remain a quorum. Without the period, 3
+//! would be restarting at that moment, and 2 would be alone.
 //!
-//! A plain restart has no canary period, unless its pods come back with other containers, which a webhook has added.
+//! A plain restart has no canary period, unless its pods come back with other containers, which a
+//! webhook has added.
 
 use super::safety::Unsafe;
 use crate::crd::ZooKeeperEnsembleStatus;
@@ -15,7 +17,8 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::working::Working;
 
-/// The roles whose template differs from the last that worked, in more than the request for a restart.
+/// The roles whose template differs from the last that worked, in more than the request for a
+/// restart.
 pub(crate) fn untried_roles(
     cluster: &Cluster,
     status: &ZooKeeperEnsembleStatus,

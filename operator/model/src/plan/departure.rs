@@ -1,6 +1,7 @@
 //! Takes members out of the Services that cannot leave by themselves.
 //!
-//! One kind has fallen silent, as when its node loses power. Kubernetes needs most of a minute to notice that.
+//! One kind has fallen silent, as when its node loses power. Kubernetes needs most of a minute to
+//! notice that.
 //!
 //! The other is a server that would stop at once, as releases before 0.3.0 do:
 //!
@@ -8,8 +9,9 @@
 //! wait for DNS ──► Withdraw ──► wait for the Services ──► Restart or Stop
 //! ```
 //!
-//! Its clients may know only the pods' host names. If one of them led to a pod that is gone, they would wait there for a whole
-//! session timeout. So they are not made to move while a cache may have such an address.
+//! Its clients may know only the pods' host names. If one of them led to a pod that is gone, they
+//! would wait there for a whole session timeout. So they are not made to move while a cache may
+//! have such an address.
 
 use super::{Plan, Reason, Step, next, safety};
 use crate::membership::ServerId;
@@ -17,8 +19,8 @@ use crate::observed::{Instance, Member, Observed, Withdrawal};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-/// The members that must get no new clients. A silent one may serve all the same, so it is among them only while the others are
-/// known to be a quorum.
+/// The members that must get no new clients. A silent one may serve all the same, so it is among
+/// them only while the others are known to be a quorum.
 pub fn out_of_services(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Vec<ServerId> {
     let is_spare = !cluster.paused && safety::confirmed(observed).is_ok();
     let ends = |id| {

@@ -1,5 +1,5 @@
-//! Forecasts the steps that a change takes if all goes well, by running the planner on a world in which every step
-//! succeeds.
+//! Forecasts the steps that a change takes if all goes well, by running the planner on a world in
+//! which every step succeeds.
 
 use super::take_over::forecast as take_over;
 use super::{Step, next, written_by};
@@ -148,7 +148,8 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
     world.initial = Some(initial);
 }
 
-/// Lets time pass until every member that can serve does: the running voters elect a leader, the others follow.
+/// Lets time pass until every member that can serve does: the running voters elect a leader, the
+/// others follow.
 fn settle(cluster: &Cluster, world: &mut Observed) {
     let leader = world.leader();
     settle_tasks(world);
@@ -209,7 +210,8 @@ fn settle(cluster: &Cluster, world: &mut Observed) {
     }
 }
 
-/// Lets the seed succeed and old sessions time out. A bucket that nobody has looked into is taken for empty.
+/// Lets the seed succeed and old sessions time out. A bucket that nobody has looked into is taken
+/// for empty.
 fn settle_tasks(world: &mut Observed) {
     world.backup_sources = None;
     let recovery = &mut world.recovery;

@@ -1,4 +1,5 @@
-//! Moves the leader: once if the manifest names its epoch, and whenever all is calm if it is outside the preferred zone.
+//! Moves the leader: once if the manifest names its epoch, and whenever all is calm if it is
+//! outside the preferred zone.
 
 use k8s_openapi::jiff::Timestamp;
 
@@ -54,8 +55,9 @@ pub(crate) fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'stati
     }
 }
 
-/// True if the ensemble has been ready under this leader for a minute. Each move of the last day makes that four times as long, so a
-/// zone that keeps losing the leader soon gets it back only rarely. A move that is only tried ends the readiness, too.
+/// True if the ensemble has been ready under this leader for a minute. Each move of the last day
+/// makes that four times as long, so a zone that keeps losing the leader soon gets it back only
+/// rarely. A move that is only tried ends the readiness, too.
 pub(crate) fn is_calm(
     observed: &Observed,
     status: &ZooKeeperEnsembleStatus,

@@ -1,8 +1,10 @@
-//! Adds and removes members: always through the membership first. Voters come and go one at a time, and observers all at once.
+//! Adds and removes members: always through the membership first. Voters come and go one at a time,
+//! and observers all at once.
 //!
-//! A future voter joins as an observer, catches up and is promoted. Only the first two that join a single voter are
-//! different, see [`join_single`]. A voter that leaves is first removed from the membership, then stopped, and then its data is dealt
-//! with. An id becomes free only when its volume is gone, so a new member never finds the data of an old one.
+//! A future voter joins as an observer, catches up and is promoted. Only the first two that join a
+//! single voter are different, see [`join_single`]. A voter that leaves is first removed from the
+//! membership, then stopped, and then its data is dealt with. An id becomes free only when its
+//! volume is gone, so a new member never finds the data of an old one.
 
 use std::cmp::Reverse;
 
@@ -56,8 +58,8 @@ struct Target<'a> {
     desired: &'a Desired,
 }
 
-/// Corrects the host name of a lone voter, for example after the cluster's domain was wrong. It can lead under any
-/// name, but the others look for it under the one in the membership.
+/// Corrects the host name of a lone voter, for example after the cluster's domain was wrong. It can
+/// lead under any name, but the others look for it under the one in the membership.
 fn rename(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let moved = |(id, server): (&ServerId, &Server)| {
         let now = observed.members.get(id).map(|member| &member.address);
@@ -72,7 +74,8 @@ fn rename(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdic
     Verdict::Pass
 }
 
-/// Stops members that have left the membership once a majority has applied it, and then retires them.
+/// Stops members that have left the membership once a majority has applied it, and then retires
+/// them.
 fn leave(
     Target { cluster, .. }: &Target<'_>,
     observed: &Observed,
@@ -125,8 +128,8 @@ fn has_run_at_voters_address(observed: &Observed, id: ServerId) -> bool {
             .is_some_and(|it| it.instance != Instance::New)
 }
 
-/// Retires former voters that were restored from a backup, and keeps their data. It has an old membership, in which they
-/// might form a quorum, so new members join instead.
+/// Retires former voters that were restored from a backup, and keeps their data. It has an old
+/// membership, in which they might form a quorum, so new members join instead.
 fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let copy = observed
         .with_role(Role::Voter)
@@ -139,11 +142,13 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
     safety::unsettled(observed, committed).unwrap_or(Verdict::Do(Step::retire(id, data)))
 }
 
-/// Removes a server from the membership if its data is gone, or is a voter's copy from a backup. A new member will
-/// replace it. Those that still serve go last, because the quorum may need them until then.
+/// Removes a server from the membership if its data is gone, or is a voter's copy from a backup. A
+/// new member will replace it. Those that still serve go last, because the quorum may need them
+/// until then.
 ///
-/// While voters are missing, one that serves stays until new ones have copied its data. The exception: if servers 1 and 2 are the
-/// only voters and server 1 keeps its data, server 2 leaves first. Otherwise server 1 could never lead again once server 2 stopped.
+/// While voters are missing, one that serves stays until new ones have copied its data. The
+/// exception: if servers 1 and 2 are the only voters and server 1 keeps its data, server 2 leaves
+/// first. Otherwise server 1 could never lead again once server 2 stopped.
 ///
 /// Of three voters that become one, two leave together.
 fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
@@ -173,10 +178,11 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
     }
 }
 
-/// Promotes future voters that have caught up. If there are too many by now, they are removed instead.
+/// Promotes future voters that have caught up. If there are too many by now, they are removed
+/// instead.
 ///
-/// The second voter cannot come from the observers: its promotion needs its own ack, and the leader only asks followers
-/// for one. See [`join_single`].
+/// The second voter cannot come from the observers: its promotion needs its own ack, and the leader
+/// only asks followers for one. See [`join_single`].
 fn promote(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let surplus = surplus(target.cluster, observed, committed, Role::Voter);
     let future = members(observed, committed, Role::Voter).filter(|id| !surplus.contains(id));
@@ -192,9 +198,9 @@ fn promote(target: &Target<'_>, observed: &Observed, committed: &Membership) -> 
     promote_from(State::Observer, vec![id], target, observed, committed)
 }
 
-/// Adds voters to an ensemble of one: two at once, unless the manifest asks for two in all. With two voters the loss of
-/// either would end the ensemble. They are started outside the membership and so follow without a vote. Once both have
-/// caught up, a single change makes them voters.
+/// Adds voters to an ensemble of one: two at once, unless the manifest asks for two in all. With
+/// two voters the loss of either would end the ensemble. They are started outside the membership
+/// and so follow without a vote. Once both have caught up, a single change makes them voters.
 fn join_single(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let Target { cluster, desired } = target;
     let surplus = surplus(cluster, observed, committed, Role::Voter);
@@ -236,12 +242,14 @@ fn promote_from(
     observed: &Observed,
     committed: &Membership,
 ) -> Verdict {
-    // The quorum must not rely on a member that will not come back. If it could be replaced, it would be by now.
+    // The quorum must not rely on a member that will not come back. If it could be replaced, it
+    // would be by now.
     let hindered = |id: &ServerId| repair::hindered(cluster, observed, *id);
     if let Some(waits) = ids.iter().find_map(hindered) {
         return Verdict::Wait(waits);
     }
-    // The kubelet may keep killing a member that it never finds ready. Its vote is only a gain if the quorum does not grow.
+    // The kubelet may keep killing a member that it never finds ready. Its vote is only a gain if
+    // the quorum does not grow.
     let quorum_grows = committed.voters().count() % 2 == 1;
     let has_caught_up = |id: &ServerId| {
         let member = observed.members.get(id);
@@ -282,7 +290,8 @@ fn shrink_voters(
         };
         ids.sort_by_key(|id| (stays(*id), rollout::proves_template(desired, observed, *id)));
         ids.pop();
-        // The last voter must not come to need one that was given up, and may never come back once it has stopped.
+        // The last voter must not come to need one that was given up, and may never come back once
+        // it has stopped.
         ids.extend(committed.voters().filter(|id| observed.is_given_up(*id)));
     }
     let vote = ids
@@ -319,7 +328,8 @@ fn shrink_observers(
     if !ids.is_empty() {
         return remove(observed, committed, ids);
     }
-    // Somebody may have changed the label with the role on a voter's claim. It leaves when enough others vote.
+    // Somebody may have changed the label with the role on a voter's claim. It leaves when enough
+    // others vote.
     let mut others = ranked(observed, committed, Role::Observer).into_iter();
     let spare = committed.voters().count() > cluster.voters.replicas;
     match others.find(votes).filter(|_| spare) {
@@ -353,7 +363,8 @@ fn join(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict 
     }
 }
 
-/// Creates missing members. The next voter has to wait until the previous one can vote and all voters are healthy.
+/// Creates missing members. The next voter has to wait until the previous one can vote and all
+/// voters are healthy.
 fn create(
     Target { cluster, .. }: &Target<'_>,
     observed: &Observed,
@@ -396,7 +407,8 @@ fn create(
     Verdict::Pass
 }
 
-/// A replaced voter whose pod is about to end. Until then the scheduler counts it, and may put a new voter beside another.
+/// A replaced voter whose pod is about to end. Until then the scheduler counts it, and may put a
+/// new voter beside another.
 fn frees_its_node(observed: &Observed) -> Option<ServerId> {
     let mut members = observed.members.iter();
     let ending = members.find(|(_, it)| {
@@ -405,8 +417,8 @@ fn frees_its_node(observed: &Observed) -> Option<ServerId> {
     ending.map(|(id, _)| *id)
 }
 
-/// The observers that were scaled down and have kept their data. Voters do not return: their data has an old membership, in
-/// which they might form a quorum.
+/// The observers that were scaled down and have kept their data. Voters do not return: their data
+/// has an old membership, in which they might form a quorum.
 fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> impl Iterator<Item = ServerId> {
     let returns = |member: &Member| {
         let away = matches!(member.instance, Instance::New | Instance::Stopped);
@@ -445,8 +457,8 @@ fn remove(observed: &Observed, committed: &Membership, ids: Vec<ServerId>) -> Ve
     Verdict::Do(step)
 }
 
-/// The members of a role. Members that are stopping and not in the membership do not count: on a lost node that may
-/// take long, and nothing waits for it.
+/// The members of a role. Members that are stopping and not in the membership do not count: on a
+/// lost node that may take long, and nothing waits for it.
 fn members(
     observed: &Observed,
     committed: &Membership,
@@ -472,9 +484,10 @@ fn surplus(
     ids
 }
 
-/// The members of a role in the order in which to remove them: first those that are not in the membership, then future
-/// voters, then those that will lose their data, then outgoing ones, then those that do not serve, then those whose node is not ready, then
-/// voters that share their zone or node with the most others, then the highest id, and the leader last.
+/// The members of a role in the order in which to remove them: first those that are not in the
+/// membership, then future voters, then those that will lose their data, then outgoing ones, then
+/// those that do not serve, then those whose node is not ready, then voters that share their zone
+/// or node with the most others, then the highest id, and the leader last.
 fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<ServerId> {
     let mut ids: Vec<ServerId> = members(observed, committed, role).collect();
     let leader = observed.leader();
@@ -502,7 +515,8 @@ fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<Server
     ids
 }
 
-/// How many other voters are known to share a voter's zone, and how many its node. They may all fail at once.
+/// How many other voters are known to share a voter's zone, and how many its node. They may all
+/// fail at once.
 fn voters_beside(observed: &Observed, committed: &Membership, id: ServerId) -> (usize, usize) {
     let pod = |id: ServerId| observed.members.get(&id).map(|member| &member.pod);
     let Some(own) = pod(id).filter(|_| committed.role(id) == Some(Role::Voter)) else {

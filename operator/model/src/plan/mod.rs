@@ -1,15 +1,17 @@
-//! `(Cluster, Desired, Observed)` → the next step, or what it waits for. Pure, and the same for every backend.
+//! `(Cluster, Desired, Observed)` → the next step, or what it waits for. Pure, and the same for
+//! every backend.
 //!
-//! The planner goes through a ranked list of rules. Each one passes, names a step or names what to wait for. The
-//! search ends at the first that does not pass, so a later rule never overtakes an earlier one.
-//! Only the waits of `Reason::lets_others_pass` do not end it.
+//! The planner goes through a ranked list of rules. Each one passes, names a step or names what to
+//! wait for. The search ends at the first that does not pass, so a later rule never overtakes an
+//! earlier one. Only the waits of `Reason::lets_others_pass` do not end it.
 //!
 //! The [`Mode`] picks the list.
 //!
-//! Several voters become one only when that one is ready with the current template. Until then all rules aim at three.
+//! Several voters become one only when that one is ready with the current template. Until then all
+//! rules aim at three.
 //!
-//! While the manifest says to pause, steps are planned but not taken. If the cluster refuses a volume, the step that needs
-//! it comes last.
+//! While the manifest says to pause, steps are planned but not taken. If the cluster refuses a
+//! volume, the step that needs it comes last.
 
 mod advertise;
 pub(crate) mod advice;
@@ -77,15 +79,17 @@ pub struct Plan {
     pub waiting: Option<Reason>,
     /// The steps that follow if all goes well.
     pub upcoming: Vec<String>,
-    /// Members with problems: what is wrong with each, and what to do about it. Also why more voters stay than the manifest
-    /// asks for. Empty when nothing is left to do.
+    /// Members with problems: what is wrong with each, and what to do about it. Also why more
+    /// voters stay than the manifest asks for. Empty when nothing is left to do.
     pub blocked_by: Vec<String>,
 }
 
-/// One step. Each is small and safe to repeat: after a crash a new plan is made from what is observed then.
+/// One step. Each is small and safe to repeat: after a crash a new plan is made from what is
+/// observed then.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Record the first membership and create a volume (with `local`, a folder) for each of its members.
+    /// Record the first membership and create a volume (with `local`, a folder) for each of its
+    /// members.
     Bootstrap {
         /// The voters.
         voters: Vec<ServerId>,
@@ -113,7 +117,8 @@ pub enum Step {
     Join {
         /// The members to add.
         ids: Vec<ServerId>,
-        /// The version of the membership that this changes. If another is in force, the change is refused.
+        /// The version of the membership that this changes. If another is in force, the change is
+        /// refused.
         version: u64,
     },
     /// Reconfigure: make members voters.
@@ -162,13 +167,14 @@ pub enum Step {
         /// The member.
         id: ServerId,
     },
-    /// Take members out of the Services before they are stopped, because their servers would not leave by themselves.
+    /// Take members out of the Services before they are stopped, because their servers would not
+    /// leave by themselves.
     Withdraw {
         /// The members.
         ids: Vec<ServerId>,
     },
-    /// Write off a member whose data is lost, damaged or out of reach: record that it will not come back. It then
-    /// leaves the membership, and a new member with another id takes its place.
+    /// Write off a member whose data is lost, damaged or out of reach: record that it will not come
+    /// back. It then leaves the membership, and a new member with another id takes its place.
     Replace {
         /// The member to replace.
         id: ServerId,
@@ -221,7 +227,8 @@ pub enum Reason {
     Starting(Vec<ServerId>),
     /// The kubelets of these members have yet to apply their new CPU and memory.
     Resizing(Vec<ServerId>),
-    /// DNS caches may have the old addresses of these members, and clients are about to need the new ones.
+    /// DNS caches may have the old addresses of these members, and clients are about to need the
+    /// new ones.
     NewAddresses(Vec<ServerId>),
     /// Services may still send clients to these members, which are about to stop.
     Withdrawing(Vec<ServerId>),
@@ -255,7 +262,8 @@ pub enum Reason {
     QuorumLost(Option<RecoverFrom>),
     /// A new ensemble does not know yet if it has a backup, perhaps because of this error.
     BackupUnknown(Option<String>),
-    /// A new ensemble has a backup with this history, and the manifest does not say what to do with it.
+    /// A new ensemble has a backup with this history, and the manifest does not say what to do with
+    /// it.
     BackupFound(Option<u32>),
     /// A new ensemble has a backup with this history, and the manifest names another one.
     TwoBackups(Option<u32>),
@@ -277,7 +285,8 @@ pub enum Reason {
     Site(SiteWait),
     /// The manifest says to pause; this would be the next step.
     Paused(String),
-    /// The ensemble matches its manifest, but its update to the operator's new release has to wait for these ensembles.
+    /// The ensemble matches its manifest, but its update to the operator's new release has to wait
+    /// for these ensembles.
     Turn(Vec<String>),
     /// A take-over waits.
     Seats(take_over::SeatWait),
@@ -413,8 +422,9 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     plan
 }
 
-/// Decides the first members once, and repeats the step until each has a volume. One may lose its volume before there was a
-/// leader, and the others cannot begin without it. An ensemble that has ever had a leader is never bootstrapped again.
+/// Decides the first members once, and repeats the step until each has a volume. One may lose its
+/// volume before there was a leader, and the others cannot begin without it. An ensemble that has
+/// ever had a leader is never bootstrapped again.
 fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let Some(initial) = &observed.initial else {
         return Verdict::Do(first_members(cluster));
@@ -440,10 +450,11 @@ fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     })
 }
 
-/// Starts over with fewer members. The first ones may never have found room in the cluster, and now the manifest asks for
-/// fewer. A new ensemble only begins its history when all voters have seen each other. So if one of them has never
-/// existed there is no history, and all of them may be deleted. The one that has never existed is the proof, and is
-/// therefore deleted last. Nor is there a history if one has no volume yet and none has been started.
+/// Starts over with fewer members. The first ones may never have found room in the cluster, and now
+/// the manifest asks for fewer. A new ensemble only begins its history when all voters have seen
+/// each other. So if one of them has never existed there is no history, and all of them may be
+/// deleted. The one that has never existed is the proof, and is therefore deleted last. Nor is
+/// there a history if one has no volume yet and none has been started.
 fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> Verdict {
     let members = &observed.members;
     if members.is_empty() {
@@ -481,8 +492,9 @@ fn first_members(cluster: &Cluster) -> Step {
     }
 }
 
-/// Starts members that are down. A member that has never run waits until it is part of the membership. One that has run
-/// before is started even if no membership is known, because that is what restores the quorum.
+/// Starts members that are down. A member that has never run waits until it is part of the
+/// membership. One that has run before is started even if no membership is known, because that is
+/// what restores the quorum.
 fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let known = |membership: &Option<Membership>, id| {
         membership
@@ -491,7 +503,8 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     };
     let belongs = |id: ServerId| known(&observed.committed, id);
     let founds = |id: ServerId| observed.committed.is_none() && known(&observed.initial, id);
-    // A single voter that has proposed to promote others needs them, whatever the manifest says by now.
+    // A single voter that has proposed to promote others needs them, whatever the manifest says by
+    // now.
     let leader = observed.leader().and_then(|id| observed.members.get(&id));
     let answer = leader.and_then(|leader| leader.answer.as_ref());
     let proposes = answer.is_some_and(|answer| answer.config_version.is_none());
@@ -528,8 +541,9 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     })
 }
 
-/// Deletes pods that have found no node and must not run any more. Such a pod does not keep its claim from being deleted,
-/// and would start with the next claim of that name, even with a copy from a backup. No quorum relies on it.
+/// Deletes pods that have found no node and must not run any more. Such a pod does not keep its
+/// claim from being deleted, and would start with the next claim of that name, even with a copy
+/// from a backup. No quorum relies on it.
 fn stop_unscheduled(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let unwanted = observed.members.iter().filter(|(_, member)| {
         let has_no_node = member.pod.name.is_some() && member.pod.node.is_none();
@@ -560,7 +574,8 @@ fn render(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     for_all(stale, |ids| Verdict::Do(Step::Render { ids }))
 }
 
-/// Expands the volumes of members that cannot write any more. A server that fails on its node may lack the room to start.
+/// Expands the volumes of members that cannot write any more. A server that fails on its node may
+/// lack the room to start.
 fn grow_full(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let fails = |member: &Member| member.instance == Instance::Failed && member.pod.node.is_some();
     grow_if(observed, |member| member.is_blocked() || fails(member))

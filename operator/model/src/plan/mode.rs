@@ -1,4 +1,5 @@
-//! The modes of an ensemble, each with its list of rules. A pause and a suspension are no modes, since they combine with them.
+//! The modes of an ensemble, each with its list of rules. A pause and a suspension are no modes,
+//! since they combine with them.
 
 use super::{
     Rule, password, recovery, repair, replacement, rollout, standby, suspension, take_over, tls,
@@ -12,7 +13,8 @@ use crate::wanted::cluster::Cluster;
 pub enum Mode {
     /// It has a history and a membership of its own.
     Normal,
-    /// Its servers call each other by the host names of a StatefulSet, so the membership must stay as it is.
+    /// Its servers call each other by the host names of a StatefulSet, so the membership must stay
+    /// as it is.
     TakingOver(Phase),
     /// Its members observe an ensemble elsewhere.
     Standby,

@@ -1,4 +1,5 @@
-//! The restart that lets the operator change the membership again after the superuser's password has changed.
+//! The restart that lets the operator change the membership again after the superuser's password
+//! has changed.
 
 use super::rollout::{rank, running, waits_for_third_voter};
 use super::{Step, Verdict, membership, safety};
@@ -7,10 +8,11 @@ use crate::observed::{Member, Observed};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-/// Restarts one member if none knows the current superuser password, as after the Secret was lost and created again.
-/// The membership can only be changed through a member that knows it, and one is enough. This does not wait for members
-/// that are down: the membership may have to change because they never come back. If no member can be spared the other
-/// rules go on, since somebody may still restore the old password.
+/// Restarts one member if none knows the current superuser password, as after the Secret was lost
+/// and created again. The membership can only be changed through a member that knows it, and one is
+/// enough. This does not wait for members that are down: the membership may have to change because
+/// they never come back. If no member can be spared the other rules go on, since somebody may still
+/// restore the old password.
 pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let member = |id: &ServerId| observed.members.get(id);
     let is_old = |id: &ServerId| member(id).is_some_and(|member| member.old_password);
@@ -32,8 +34,8 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
         safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
             || safety::may_be_repaired(observed, *id)
     };
-    // A restart that stops the service must be needed now. The password may be accepted again, the rejected change may
-    // be done, or it may wait for members that can be restarted instead.
+    // A restart that stops the service must be needed now. The password may be accepted again, the
+    // rejected change may be done, or it may wait for members that can be restarted instead.
     let is_due = |id: &ServerId| match waits_for_third_voter(cluster, observed, *id) {
         true => observed.password_overdue,
         false => !is_in_every_quorum(observed, *id) || needs_password(cluster, desired, observed),

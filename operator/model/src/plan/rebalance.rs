@@ -1,14 +1,16 @@
 //! Decides which members let how many clients go, for the operator and for `zke rebalance`.
 //!
-//! Nobody can send a client to a certain member: it takes the next host of its list, or the pod that a Service picks. So in each
-//! round every member lets go of what it has beyond its share, and some of those land well. No member goes below its share,
-//! so the spread never swings back.
+//! Nobody can send a client to a certain member: it takes the next host of its list, or the pod
+//! that a Service picks. So in each round every member lets go of what it has beyond its share, and
+//! some of those land well. No member goes below its share, so the spread never swings back.
 //!
-//! A client with a list may have to pass all full members. After a rolling restart most do, since they have just left the empty one.
-//! So a *batch* begins with the oldest connections, and then moves the newest, which are the same clients, once for each full member.
-//! Those that are left cannot get there, and the next batch tries others. Batches that do not help end the attempt.
+//! A client with a list may have to pass all full members. After a rolling restart most do, since
+//! they have just left the empty one. So a *batch* begins with the oldest connections, and then
+//! moves the newest, which are the same clients, once for each full member. Those that are left
+//! cannot get there, and the next batch tries others. Batches that do not help end the attempt.
 //!
-//! This is no [`Step`](super::Step): it follows when the plan is at rest, and the ensemble stays ready meanwhile.
+//! This is no [`Step`](super::Step): it follows when the plan is at rest, and the ensemble stays
+//! ready meanwhile.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -48,10 +50,12 @@ pub struct Shed {
     pub newest: bool,
 }
 
-/// The time from one round to the next count. A member releases for up to three seconds, and a library rests for up to two.
+/// The time from one round to the next count. A member releases for up to three seconds, and a
+/// library rests for up to two.
 pub const SETTLE: Duration = Duration::from_secs(5);
 
-/// Keeps the operator's record, and returns the round that is due. `trouble` is the error of the last pass.
+/// Keeps the operator's record, and returns the round that is due. `trouble` is the error of the
+/// last pass.
 pub fn follow(
     cluster: &Cluster,
     observed: &Observed,
@@ -94,7 +98,8 @@ pub fn follow(
     next_round(record, &hosts, wanted.keep_off)
 }
 
-/// Judges the last round by where the clients are now, and returns the next one, unless the `record` says that it is over.
+/// Judges the last round by where the clients are now, and returns the next one, unless the
+/// `record` says that it is over.
 pub fn next_round(
     record: &mut RebalanceStatus,
     hosts: &[Host],
@@ -134,10 +139,12 @@ pub fn next_round(
     excess.filter_map(shed).collect()
 }
 
-/// Judges a batch by the clients that are still misplaced. Returns true if another is worth its reconnects.
+/// Judges a batch by the clients that are still misplaced. Returns true if another is worth its
+/// reconnects.
 fn end_batch(record: &mut RebalanceStatus, misplaced: i64, members: i64) -> bool {
     let rounds = std::mem::take(&mut record.batch_rounds);
-    // At worst one member has room, and one client in `members` finds it. A quarter of that counts as help.
+    // At worst one member has room, and one client in `members` finds it. A quarter of that counts
+    // as help.
     let has_helped = (record.misplaced - misplaced) * 4 * members >= record.misplaced;
     record.wasted = match has_helped {
         true => 0,
@@ -148,7 +155,8 @@ fn end_batch(record: &mut RebalanceStatus, misplaced: i64, members: i64) -> bool
     record.wasted < 8 * members
 }
 
-/// The number of clients that each member should have. Those that do not divide evenly stay on the fullest members.
+/// The number of clients that each member should have. Those that do not divide evenly stay on the
+/// fullest members.
 pub fn shares(hosts: &[Host], keep_off: Option<KeepOff>) -> BTreeMap<ServerId, u64> {
     let is_spared = |host: &Host| match keep_off {
         None => false,
@@ -166,16 +174,18 @@ pub fn shares(hosts: &[Host], keep_off: Option<KeepOff>) -> BTreeMap<ServerId, u
     none.chain(takers.iter().zip(0..).map(share)).collect()
 }
 
-/// True within a tenth of the share, or within two clients unless the share is none. An empty member relieves nobody, however small
-/// its share is.
+/// True within a tenth of the share, or within two clients unless the share is none. An empty
+/// member relieves nobody, however small its share is.
 fn is_near(sessions: u64, share: u64) -> bool {
     (sessions > 0 || share == 0) && sessions.abs_diff(share) <= (share / 10).max(share.min(2))
 }
 
-/// Changes with scaling, with each new process, and with the leader if clients are kept off it. Clients that come and go do not change it.
+/// Changes with scaling, with each new process, and with the leader if clients are kept off it.
+/// Clients that come and go do not change it.
 fn occasion(observed: &Observed, keep_off: Option<KeepOff>) -> String {
     let life = |(id, it): (ServerId, &Member)| {
-        // A pod can get another template while it runs, as by a resize. A plain process has nothing else to tell it from the last.
+        // A pod can get another template while it runs, as by a resize. A plain process has nothing
+        // else to tell it from the last.
         let instance = it.pod.uid.as_ref().or(it.template_hash.as_ref()).cloned();
         (id.0, instance, it.pod.restarts)
     };
@@ -185,7 +195,8 @@ fn occasion(observed: &Observed, keep_off: Option<KeepOff>) -> String {
     hash_of(&(lives, keep_off, spared))
 }
 
-/// The observers without a client, if there are at least two clients for each member. Fewer are no load worth a word.
+/// The observers without a client, if there are at least two clients for each member. Fewer are no
+/// load worth a word.
 pub(crate) fn idle_observers(observed: &Observed) -> Vec<ServerId> {
     let hosts = hosts(observed).unwrap_or_default();
     let on_voters: u64 = hosts

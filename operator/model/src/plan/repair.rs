@@ -1,7 +1,9 @@
-//! Replaces members that cannot come back with their data, provided that the others form a quorum without them.
+//! Replaces members that cannot come back with their data, provided that the others form a quorum
+//! without them.
 //!
-//! A lost member may still run where nobody sees it, so its replacement gets another id. Once the lost member has left
-//! the membership its pod is deleted, and then its data by policy, as soon as it is certain that it no longer runs.
+//! A lost member may still run where nobody sees it, so its replacement gets another id. Once the
+//! lost member has left the membership its pod is deleted, and then its data by policy, as soon as
+//! it is certain that it no longer runs.
 
 use super::{Reason, Step, Verdict, backup, rollout};
 use crate::crd::spec::Retention;
@@ -35,7 +37,8 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     }
 }
 
-/// Deletes members that wait for the wrong volume. They have no data, and are made again like any member that is missing.
+/// Deletes members that wait for the wrong volume. They have no data, and are made again like any
+/// member that is missing.
 pub(super) fn cancel_wrong_volumes(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let known = observed.known().filter(|_| observed.was_led());
     let wrong = observed.members.iter().find(|(id, member)| {
@@ -48,8 +51,9 @@ pub(super) fn cancel_wrong_volumes(_: &Cluster, _: &Desired, observed: &Observed
     })
 }
 
-/// True if one of three voters still serves while the rollout is stopped. Its replacement would fail too, and leave two voters
-/// until the manifest is corrected. The pod's readiness tells that it serves, since an answer may be lost.
+/// True if one of three voters still serves while the rollout is stopped. Its replacement would
+/// fail too, and leave two voters until the manifest is corrected. The pod's readiness tells that
+/// it serves, since an answer may be lost.
 fn waits_for_rollout(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let is_one_of_three =
         |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 3;
@@ -59,7 +63,8 @@ fn waits_for_rollout(desired: &Desired, observed: &Observed, id: ServerId) -> bo
         && rollout::is_stopped(desired, observed)
 }
 
-/// Reports members that must be replaced but cannot be, when there is nothing else to do or to wait for.
+/// Reports members that must be replaced but cannot be, when there is nothing else to do or to wait
+/// for.
 pub(super) fn rest(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let mut unrecoverable = unrecoverable(observed);
     let hindered = unrecoverable.find_map(|(id, _)| hindered(cluster, observed, id));
@@ -138,7 +143,8 @@ fn blocker(
     let Some(committed) = &observed.committed else {
         return Some(Blocker::Unsafe(Unsafe::NoLeader));
     };
-    // It could not leave before the proposal is committed, and that may need it to be started again.
+    // It could not leave before the proposal is committed, and that may need it to be started
+    // again.
     if observed.is_reconfiguring() {
         return Some(Blocker::Unsafe(Unsafe::Reconfiguring));
     }
@@ -149,8 +155,8 @@ fn blocker(
     if committed.voters().count() == 1 {
         return Some(Blocker::OnlyCopy);
     }
-    // One voter at a time: the last one that was written off must leave first. But if that one still serves, it may be needed
-    // until a voter that is down has left.
+    // One voter at a time: the last one that was written off must leave first. But if that one
+    // still serves, it may be needed until a voter that is down has left.
     let given_up = |id: &ServerId| observed.is_given_up(*id);
     let goes_first = |other: ServerId| !observed.healthy(other) || observed.healthy(id);
     if committed.voters().filter(given_up).any(goes_first) {
@@ -162,8 +168,8 @@ fn blocker(
     may_leave(observed, &[id]).err().map(Blocker::Unsafe)
 }
 
-/// Stops replaced members that still run, once they have left the membership. On a lost node this may take effect much
-/// later; nothing waits for it.
+/// Stops replaced members that still run, once they have left the membership. On a lost node this
+/// may take effect much later; nothing waits for it.
 fn stop_retired(observed: &Observed, committed: &Membership) -> Verdict {
     let runs = |member: &Member| matches!(member.instance, Instance::Running | Instance::Failed);
     let gone = observed.members.iter();
@@ -187,8 +193,8 @@ pub(super) fn await_deletion(_: &Cluster, _: &Desired, observed: &Observed) -> V
     super::for_all(held, |ids| Verdict::Wait(Reason::Deleting(ids)))
 }
 
-/// Deletes the data of replaced members if the policy says so: after their replacements are complete, and once it is
-/// certain that they no longer run.
+/// Deletes the data of replaced members if the policy says so: after their replacements are
+/// complete, and once it is certain that they no longer run.
 pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let Some(committed) = &observed.committed else {
         return Verdict::Pass;

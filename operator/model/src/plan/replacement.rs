@@ -1,13 +1,15 @@
-//! Replaces members that work, because their volumes are not those of the manifest, or because a user has asked for it.
+//! Replaces members that work, because their volumes are not those of the manifest, or because a
+//! user has asked for it.
 //!
-//! It has no steps and no record. It lets [`super::membership`] aim at one member more, and then at the manifest's number again,
-//! where an outgoing member is the first to leave:
+//! It has no steps and no record. It lets [`super::membership`] aim at one member more, and then at
+//! the manifest's number again, where an outgoing member is the first to leave:
 //!
 //! ```text
 //! old old old ──► old old old new ──► old old new ──► old old new new ──► …
 //! ```
 //!
-//! A single voter goes by way of three, since either of two would end the ensemble. The observers follow the voters.
+//! A single voter goes by way of three, since either of two would end the ensemble. The observers
+//! follow the voters.
 
 use super::{Reason, Step, Verdict, canary, membership, rollout};
 use crate::membership::{Membership, Role, ServerId};
@@ -38,7 +40,8 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     let Verdict::Do(step @ Step::Create { .. }) = &verdict else {
         return verdict;
     };
-    // Until a pod has ended, it counts for the spread, and would push the successor into another zone.
+    // Until a pod has ended, it counts for the spread, and would push the successor into another
+    // zone.
     let mut members = observed.members.iter();
     if let Some((id, _)) = members.find(|(_, it)| it.ends_soon() && it.pod.is_just_deleted) {
         return Verdict::Wait(Reason::Stopping(vec![*id]));

@@ -1,6 +1,7 @@
-//! Restarts: observers first, then followers, and the leader last. One at a time, and only if the quorum can spare the
-//! member. If one does not come back, the rollout stops. A member that is known to serve nobody may be restarted at any
-//! time, except with a template that would keep the voters from electing a leader.
+//! Restarts: observers first, then followers, and the leader last. One at a time, and only if the
+//! quorum can spare the member. If one does not come back, the rollout stops. A member that is
+//! known to serve nobody may be restarted at any time, except with a template that would keep the
+//! voters from electing a leader.
 //!
 //! For example, 1, 2 and 3 vote, 2 leads, and 4 observes. All four need a new image:
 //!
@@ -10,8 +11,8 @@
 //!
 //! If 1 does not come back, 3 keeps its pod: 2 alone would be no quorum.
 //!
-//! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may kill its server, too.
-//! If no limit is lowered, [`super::growth`] comes first.
+//! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may
+//! kill its server, too. If no limit is lowered, [`super::growth`] comes first.
 
 use super::canary::{self, is_outdated};
 use super::{Mode, Reason, Step, Verdict};
@@ -23,8 +24,8 @@ use crate::plan::safety::{self, Unsafe};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-/// Restarts a member that serves nobody before anything else is done, if it needs the new template or a `zoo.cfg` that
-/// leads it to the others. Other members may be waiting for it.
+/// Restarts a member that serves nobody before anything else is done, if it needs the new template
+/// or a `zoo.cfg` that leads it to the others. Other members may be waiting for it.
 pub(super) fn restart_to_repair(
     cluster: &Cluster,
     desired: &Desired,
@@ -37,7 +38,8 @@ pub(super) fn restart_to_repair(
     let idle = |id: &ServerId| {
         member(id).is_some_and(|it| it.is_idle() && !keeps_its_pod(desired, observed, it))
     };
-    // A member that is cut off may still serve. Without a quorum, a stale file is no reason to restart it.
+    // A member that is cut off may still serve. Without a quorum, a stale file is no reason to
+    // restart it.
     let has_quorum = safety::confirmed(observed).is_ok();
     let needs_file = |it: &Member| it.stale_file && (has_quorum || !it.is_cut_off());
     let stale = running(observed).filter(|id| member(id).is_some_and(needs_file));
@@ -51,8 +53,9 @@ pub(super) fn restart_to_repair(
     id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))
 }
 
-/// True if there is no leader, and a voter cannot run because of the current template. The others may recover in the pods
-/// that they have, but not in new ones. A voter that answers with that template shows that the cause lies elsewhere.
+/// True if there is no leader, and a voter cannot run because of the current template. The others
+/// may recover in the pods that they have, but not in new ones. A voter that answers with that
+/// template shows that the cause lies elsewhere.
 pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bool {
     let fails = |member: &Member| {
         let trouble = member.trouble.as_ref().map(|trouble| trouble.kind);
@@ -68,9 +71,10 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
     observed.leader().is_none() && !voters().any(works) && voters().any(fails)
 }
 
-/// True if no quorum is healthy or the rollout has stopped or waits for a canary period, and a member's pod has served since the current template
-/// was asked for. That template was not meant to fix this member, and may be wrong. The pod is known to work, unless
-/// its server is silent and either keeps crashing or needs another `zoo.cfg`.
+/// True if no quorum is healthy or the rollout has stopped or waits for a canary period, and a
+/// member's pod has served since the current template was asked for. That template was not meant to
+/// fix this member, and may be wrong. The pod is known to work, unless its server is silent and
+/// either keeps crashing or needs another `zoo.cfg`.
 pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Member) -> bool {
     let is_stable = |before: i32| member.pod.restarts.saturating_sub(before) <= CRASHES_MAX;
     let works = |before: i32| member.answer.is_some() || (is_stable(before) && !member.stale_file);
@@ -80,9 +84,10 @@ pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Mem
         && member.served_outdated_at.is_some_and(works)
 }
 
-/// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the
-/// membership comes before the rollout, and would wait for such a member for ever. So would the restart of a
-/// healthy member that is not ready. A future voter that is never ready counts, too, because its promotion waits.
+/// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A
+/// change of the membership comes before the rollout, and would wait for such a member for ever. So
+/// would the restart of a healthy member that is not ready. A future voter that is never ready
+/// counts, too, because its promotion waits.
 pub(super) fn restart_lagging(
     cluster: &Cluster,
     desired: &Desired,
@@ -148,8 +153,9 @@ pub(super) fn update(observed: &Observed, id: ServerId) -> Step {
     }
 }
 
-/// True if the current template is known to work: a majority of the voters is ready with it, and an observer if there is one.
-/// Until the last member has been stopped for it, the rollout may still stop and need the one before.
+/// True if the current template is known to work: a majority of the voters is ready with it, and an
+/// observer if there is one. Until the last member has been stopped for it, the rollout may still
+/// stop and need the one before.
 pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
     let proves = |id: &ServerId| {
         let has_it = |it: &Member| !is_outdated(desired, it) && it.pod.resize != Resize::Pending;
@@ -167,8 +173,9 @@ pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
     })
 }
 
-/// True if a member must not get the current template from a new pod or file, because another one has it and is not ready, or is a canary. A
-/// new member has nothing to lose, so it stays behind only once the other's trouble is known.
+/// True if a member must not get the current template from a new pod or file, because another one
+/// has it and is not ready, or is a canary. A new member has nothing to lose, so it stays behind
+/// only once the other's trouble is known.
 pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let has_it = |it: &Member| {
         let last = it.template_hash.as_ref().or(it.file_hash.as_ref());
@@ -188,8 +195,9 @@ pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     })
 }
 
-/// Checks that a member may get the current template. A sick member need not wait for others to be ready, except for those
-/// that have this template already: it may be why they are not ready, and the sickness may be over in a moment.
+/// Checks that a member may get the current template. A sick member need not wait for others to be
+/// ready, except for those that have this template already: it may be why they are not ready, and
+/// the sickness may be over in a moment.
 fn may_update(
     cluster: &Cluster,
     desired: &Desired,
@@ -224,8 +232,8 @@ fn serves_unready(member: &Member) -> bool {
     member.serves() && member.pod.ready == Some(false)
 }
 
-/// True if a member fails with the current template while others still run with an old one. A member whose pod is being
-/// deleted counts, too: it has yet to come back with that template.
+/// True if a member fails with the current template while others still run with an old one. A
+/// member whose pod is being deleted counts, too: it has yet to come back with that template.
 pub(super) fn is_stopped(desired: &Desired, observed: &Observed) -> bool {
     let fails = |(id, member): (&ServerId, &Member)| {
         let counts = match member.instance {
@@ -238,8 +246,9 @@ pub(super) fn is_stopped(desired: &Desired, observed: &Observed) -> bool {
     observed.members.iter().any(fails) && outdated(desired, observed).next().is_some()
 }
 
-/// True if several voters are to become one, but none has proved the template that the last would get. If it is wrong, only
-/// an ensemble of three goes on serving. No failure has to be remembered: the member that showed it may be gone.
+/// True if several voters are to become one, but none has proved the template that the last would
+/// get. If it is wrong, only an ensemble of three goes on serving. No failure has to be remembered:
+/// the member that showed it may be gone.
 pub(super) fn keeps_three_voters(
     cluster: &Cluster,
     desired: &Desired,
@@ -252,7 +261,8 @@ pub(super) fn keeps_three_voters(
         && !voters().any(|id| proves_template(desired, observed, id))
 }
 
-/// True if a voter is ready with the current template, and nothing speaks against its being the only one.
+/// True if a voter is ready with the current template, and nothing speaks against its being the
+/// only one.
 pub(super) fn proves_template(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let role = observed.committed.as_ref().and_then(|it| it.role(id));
     let fits =
@@ -265,7 +275,8 @@ pub(super) fn proves_template(desired: &Desired, observed: &Observed, id: Server
         && observed.members.get(&id).is_some_and(fits)
 }
 
-/// Reports what is left at the end: members whose update to the operator's new release waits for other ensembles.
+/// Reports what is left at the end: members whose update to the operator's new release waits for
+/// other ensembles.
 pub(super) fn update_slot(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     match &observed.turn {
         UpdateSlot::Behind(others) if outdated(desired, observed).next().is_some() => {
@@ -275,15 +286,15 @@ pub(super) fn update_slot(_: &Cluster, desired: &Desired, observed: &Observed) -
     }
 }
 
-/// True if the step is a restart that only the operator's new release requires; other ensembles may have to wait for
-/// it.
+/// True if the step is a restart that only the operator's new release requires; other ensembles may
+/// have to wait for it.
 pub fn is_for_release(desired: &Desired, observed: &Observed, step: &Step) -> bool {
     matches!(step, Step::Restart { id } if outdated(desired, observed).any(|other| other == *id)
         && is_release_update(desired, observed, *id))
 }
 
-/// True if only a new release of the operator has made a member outdated, and it has something to lose. A member that lags or
-/// is not ready may be well in a moment.
+/// True if only a new release of the operator has made a member outdated, and it has something to
+/// lose. A member that lags or is not ready may be well in a moment.
 fn is_release_update(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let member = observed.members.get(&id);
     member.is_some_and(|member| !member.is_idle() && matches_manifest(desired, member))
@@ -295,9 +306,10 @@ fn matches_manifest(desired: &Desired, member: &Member) -> bool {
     made.is_none_or(|made| *made == desired.template(member.role).manifest_hash)
 }
 
-/// True if a member's pod is ready, its answer is missing or incomplete, and the template may be wrong. A sick member is
-/// restarted without an update slot, and without waiting for the updated members to be healthy. One whose answer was only lost, or
-/// whose disk is blocked, may be well, and must not get an untried template in that way.
+/// True if a member's pod is ready, its answer is missing or incomplete, and the template may be
+/// wrong. A sick member is restarted without an update slot, and without waiting for the updated
+/// members to be healthy. One whose answer was only lost, or whose disk is blocked, may be well,
+/// and must not get an untried template in that way.
 fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let mut updated = running(observed).filter(|id| {
         let member = observed.members.get(id);
@@ -313,7 +325,8 @@ fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     })
 }
 
-/// True if a member is one of two voters that remain during a replacement. Neither can be spared until the third is there.
+/// True if a member is one of two voters that remain during a replacement. Neither can be spared
+/// until the third is there.
 pub(super) fn waits_for_third_voter(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
     let is_one_of_two =
         |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 2;
@@ -342,8 +355,8 @@ pub(super) fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
         .map(|(id, _)| *id)
 }
 
-/// The order of restarts: first members that do not serve or have crashed (the new configuration may be the fix), then observers, then
-/// followers, and the leader last.
+/// The order of restarts: first members that do not serve or have crashed (the new configuration
+/// may be the fix), then observers, then followers, and the leader last.
 pub(super) fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, ServerId) {
     let committed = observed
         .committed
@@ -363,5 +376,6 @@ pub(super) fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, Serv
     )
 }
 
-/// How often a pod may crash before any other template is the better bet. The kubelet takes a minute or two for that.
+/// How often a pod may crash before any other template is the better bet. The kubelet takes a
+/// minute or two for that.
 const CRASHES_MAX: i32 = 3;

@@ -34,9 +34,9 @@ pub enum Unsafe {
 
 /// Checks that member `id` can restart without risking the quorum.
 ///
-/// Of three or more voters, the others must form a quorum. An ensemble of one or two voters cannot keep its quorum: a
-/// restart is allowed only while all voters are healthy, and interrupts service. The manifest says how many observers
-/// may be down at a time.
+/// Of three or more voters, the others must form a quorum. An ensemble of one or two voters cannot
+/// keep its quorum: a restart is allowed only while all voters are healthy, and interrupts service.
+/// The manifest says how many observers may be down at a time.
 pub fn may_restart(
     observed: &Observed,
     id: ServerId,
@@ -50,8 +50,9 @@ pub fn may_restart(
             .get(&id)
             .is_some_and(|it| it.serves() && !it.ends_soon())
     };
-    // Services send no clients to a member that the kubelet finds not ready. To restart such a member it is enough that
-    // the others are healthy. And members that cannot keep up must not wait for each other: the restart may be the fix.
+    // Services send no clients to a member that the kubelet finds not ready. To restart such a
+    // member it is enough that the others are healthy. And members that cannot keep up must not
+    // wait for each other: the restart may be the fix.
     let here = |other: ServerId| match observed.ready(id) {
         true => observed.ready(other),
         false if observed.healthy(id) => observed.healthy(other),
@@ -102,12 +103,12 @@ pub fn may_restart(
     }
 }
 
-/// True if a member that serves nobody may be restarted even though others do not serve either. It has nothing to lose,
-/// unless a quorum is about to form with it.
+/// True if a member that serves nobody may be restarted even though others do not serve either. It
+/// has nothing to lose, unless a quorum is about to form with it.
 pub fn may_be_repaired(observed: &Observed, id: ServerId) -> bool {
-    // If the nodes have lost the control plane but not each other, their members still serve. A leader without a quorum
-    // may not know which of them vote. But there is no better time to restart the only voter, and a wrong sidecar may be
-    // what cuts it off.
+    // If the nodes have lost the control plane but not each other, their members still serve. A
+    // leader without a quorum may not know which of them vote. But there is no better time to
+    // restart the only voter, and a wrong sidecar may be what cuts it off.
     let is_alone = observed.with_role(Role::Voter).eq([id])
         && observed.known().is_some_and(|it| it.voters().eq([id]));
     let is_cut_off = observed.members.get(&id).is_none_or(Member::is_cut_off);
@@ -122,15 +123,17 @@ pub fn may_be_repaired(observed: &Observed, id: ServerId) -> bool {
         return !may_vote(observed, committed, id)
             || (is_spare && !proposal_may_need(observed, id));
     }
-    // A member that serves has a leader that did not answer, and a silent member may be that leader.
+    // A member that serves has a leader that did not answer, and a silent member may be that
+    // leader.
     let mut members = observed.members.values();
     members.all(|member| {
         !member.serves() && (member.instance != Instance::Running || member.is_idle())
     })
 }
 
-/// True if the quorum may rely on a voter that seems to have failed: other voters may serve, but too few are known to go
-/// on by themselves. The kubelet reports a recovery late, and answers may be lost.
+/// True if the quorum may rely on a voter that seems to have failed: other voters may serve, but
+/// too few are known to go on by themselves. The kubelet reports a recovery late, and answers may
+/// be lost.
 pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     let Some(known) = observed.known() else {
         return false;
@@ -150,8 +153,9 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     may_vote(observed, known, id) && (is_cut_off || may_be_led) && !is_spare
 }
 
-/// True if a membership is proposed whose quorum may rely on this voter, heard or not. The leader soon commits it or steps
-/// down, unless a disk is blocked. Then the fix may be to restart the member with that disk, or one that is down.
+/// True if a membership is proposed whose quorum may rely on this voter, heard or not. The leader
+/// soon commits it or steps down, unless a disk is blocked. Then the fix may be to restart the
+/// member with that disk, or one that is down.
 fn proposal_may_need(observed: &Observed, id: ServerId) -> bool {
     let is_stuck = observed.members.iter().any(|(other, it)| {
         it.is_blocked() && it.role == Role::Voter && observed.is_with_leader(*other)
@@ -161,21 +165,23 @@ fn proposal_may_need(observed: &Observed, id: ServerId) -> bool {
     observed.is_reconfiguring() && !observed.members.get(&id).is_some_and(needs_restart)
 }
 
-/// True if a member is a voter or a future one. It may have been promoted since the membership was last heard, or since the
-/// leader that reports it was deposed.
+/// True if a member is a voter or a future one. It may have been promoted since the membership was
+/// last heard, or since the leader that reports it was deposed.
 fn may_vote(observed: &Observed, known: &Membership, id: ServerId) -> bool {
     let member = observed.members.get(&id);
     known.role(id) == Some(Role::Voter) || member.is_some_and(|it| it.role == Role::Voter)
 }
 
-/// True if the voters that say that they serve keep their leader, whatever happens to a voter that does not.
+/// True if the voters that say that they serve keep their leader, whatever happens to a voter that
+/// does not.
 fn quorum_stays(observed: &Observed) -> bool {
     let Ok(committed) = led_membership(observed) else {
         return false;
     };
     let member = |id: ServerId| observed.members.get(&id);
-    // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it. So
-    // does a blocked follower, which would have been dropped. Otherwise both stay, and writes wait for the missing voter.
+    // A leader counts even if its disk is blocked. It would have handed over if the others were a
+    // quorum without it. So does a blocked follower, which would have been dropped. Otherwise both
+    // stay, and writes wait for the missing voter.
     let is_blocked = |it: &Member| it.state() == Some(State::Follower) && it.is_ready_but_blocked();
     let counts = |id: &ServerId| {
         observed.in_sync(*id)
@@ -186,8 +192,9 @@ fn quorum_stays(observed: &Observed) -> bool {
     voters.filter(|it| !it.ends_soon()).count() >= committed.quorum()
 }
 
-/// Checks that these voters may leave the membership. There must be a quorum to decide it. The remaining voters must form
-/// a quorum of the smaller ensemble, and either one more of them or all must be healthy.
+/// Checks that these voters may leave the membership. There must be a quorum to decide it. The
+/// remaining voters must form a quorum of the smaller ensemble, and either one more of them or all
+/// must be healthy.
 pub fn may_leave(observed: &Observed, ids: &[ServerId]) -> Result<(), Unsafe> {
     let committed = led_membership(observed)?;
     confirmed(observed)?;
@@ -221,8 +228,8 @@ pub fn may_grow(observed: &Observed) -> Result<(), Unsafe> {
     }
 }
 
-/// True if a replacement has left only two voters, or is about to. Neither can be spared until the third one votes, or
-/// until the second has left if the manifest asks for one.
+/// True if a replacement has left only two voters, or is about to. Neither can be spared until the
+/// third one votes, or until the second has left if the manifest asks for one.
 pub fn lacks_third_voter(cluster: &Cluster, observed: &Observed) -> bool {
     let leaves =
         |it: &Member| it.retired || (it.unrecoverable.is_some() && cluster.replace_damaged);
@@ -231,8 +238,9 @@ pub fn lacks_third_voter(cluster: &Cluster, observed: &Observed) -> bool {
     cluster.voters.replicas != 2 && voters().count() > 1 && voters().filter(stays).count() <= 2
 }
 
-/// The policy for the data of a member that has left. The manifest decides, unless no healthy voter keeps its own data. If
-/// servers 1 and 2 have left and the claim of server 3 is being deleted, theirs will be the last copies.
+/// The policy for the data of a member that has left. The manifest decides, unless no healthy voter
+/// keeps its own data. If servers 1 and 2 have left and the claim of server 3 is being deleted,
+/// theirs will be the last copies.
 pub(super) fn retention(cluster: &Cluster, observed: &Observed, member: &Member) -> Retention {
     let mut voters = observed.committed.iter().flat_map(|it| it.voters());
     match voters.any(|id| observed.healthy(id) && observed.keeps_data(id)) {
@@ -241,7 +249,8 @@ pub(super) fn retention(cluster: &Cluster, observed: &Observed, member: &Member)
     }
 }
 
-/// Checks that a quorum confirms what the leader reports. A leader may have lost its followers without noticing yet.
+/// Checks that a quorum confirms what the leader reports. A leader may have lost its followers
+/// without noticing yet.
 pub(super) fn confirmed(observed: &Observed) -> Result<(), Unsafe> {
     let (healthy, quorum) = (healthy_voters(observed), led_membership(observed)?.quorum());
     if healthy < quorum {

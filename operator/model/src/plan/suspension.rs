@@ -13,8 +13,8 @@ pub fn wants_shipper(cluster: &Cluster, observed: &Observed) -> bool {
         && observed.recovery.under_way().is_none()
 }
 
-/// True if the members are to stop, or stay stopped. A reconfiguration is finished first. So is the removal of a voter whose
-/// volume would go with its pod.
+/// True if the members are to stop, or stay stopped. A reconfiguration is finished first. So is the
+/// removal of a voter whose volume would go with its pod.
 pub(crate) fn suspends(cluster: &Cluster, observed: &Observed) -> bool {
     let is_doomed = |(id, it): (&ServerId, &Member)| {
         observed.votes(*id) && (it.lost_its_volume() || it.replaced) && needs_stop(it)
@@ -35,7 +35,8 @@ pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdi
     }
 }
 
-/// Stops the chosen members, whatever becomes of the quorum. Passes when none of them can run, even on a node that is out of reach.
+/// Stops the chosen members, whatever becomes of the quorum. Passes when none of them can run, even
+/// on a node that is out of reach.
 pub(super) fn stop(observed: &Observed, is_chosen: impl Fn(ServerId, &Member) -> bool) -> Verdict {
     let chosen = || {
         observed

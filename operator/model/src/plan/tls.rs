@@ -1,5 +1,6 @@
-//! The way between plain connections and TLS, one [`TlsStage`] at a time. A new stage changes the template, and the rollout does the
-//! rest. Also the place of the certificates' steps among the other steps.
+//! The way between plain connections and TLS, one [`TlsStage`] at a time. A new stage changes the
+//! template, and the rollout does the rest. Also the place of the certificates' steps among the
+//! other steps.
 
 use super::{Reason, Step, Verdict};
 use crate::membership::ServerId;
@@ -8,8 +9,8 @@ use crate::stage::TlsStage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-/// Takes a step for the certificates before anything else. It needs no quorum, and may be what restores one. After a failure it lets one other step
-/// go first.
+/// Takes a step for the certificates before anything else. It needs no quorum, and may be what
+/// restores one. After a failure it lets one other step go first.
 pub(super) fn certify(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     match &observed.certificates.chore {
         Some(step) if !observed.certificates.has_failed => Verdict::Do(Step::Certify(step.clone())),
@@ -17,8 +18,9 @@ pub(super) fn certify(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict 
     }
 }
 
-/// Moves to the next stage, provided that all members are at the current one or at that one. So no two of them are ever further
-/// apart, even if the manifest turns round halfway. If no member runs, there is nobody to stay in touch with.
+/// Moves to the next stage, provided that all members are at the current one or at that one. So no
+/// two of them are ever further apart, even if the manifest turns round halfway. If no member runs,
+/// there is nobody to stay in touch with.
 pub(super) fn shift(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let (stage, target) = (cluster.tls.stage, cluster.tls.target());
     if stage == target {

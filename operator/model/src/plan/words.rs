@@ -48,7 +48,8 @@ pub(super) fn holders<'a>(all: impl IntoIterator<Item = &'a Holder>) -> String {
     ids.into_iter().chain(others).collect::<Vec<_>>().join(", ")
 }
 
-/// The replacement of certificates that a change of the manifest asks for. A forecast cannot tell, because it has no certificates.
+/// The replacement of certificates that a change of the manifest asks for. A forecast cannot tell,
+/// because it has no certificates.
 pub fn renewal(from: &Tls, to: &Tls) -> &'static [&'static str] {
     let asks = |before: &Option<String>, now: &Option<String>| {
         to.issuer.is_none() && now.is_some() && now != before

@@ -1,5 +1,5 @@
-//! The spread of the voters over the zones. The scheduler places them, so this only judges and advises.
-//! Also which servers an observer finds in its own zone.
+//! The spread of the voters over the zones. The scheduler places them, so this only judges and
+//! advises. Also which servers an observer finds in its own zone.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use crate::observed::Observed;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-/// The zones with the fewest other voters, in which the pod of this member should be. Empty if any will do.
+/// The zones with the fewest other voters, in which the pod of this member should be. Empty if any
+/// will do.
 pub fn emptiest(observed: &Observed, id: ServerId) -> Vec<String> {
     if !observed.with_role(Role::Voter).any(|voter| voter == id) {
         return Vec::new();
@@ -36,7 +37,8 @@ pub fn emptiest(observed: &Observed, id: ServerId) -> Vec<String> {
     }
 }
 
-/// A zone without which there is no quorum, and its voters. Fewer than three voters always have one.
+/// A zone without which there is no quorum, and its voters. Fewer than three voters always have
+/// one.
 pub(crate) fn crowded(observed: &Observed) -> Option<(&String, Vec<ServerId>)> {
     let known = observed.known()?;
     let voters = known.voters().count();
@@ -70,8 +72,9 @@ fn by_zone(
     zones
 }
 
-/// For each zone, the servers there that can be observer masters: its voters, and its first observer, as `zoo.cfg` lists them.
-/// Empty while observers learn from the leader, and if all members share a zone.
+/// For each zone, the servers there that can be observer masters: its voters, and its first
+/// observer, as `zoo.cfg` lists them. Empty while observers learn from the leader, and if all
+/// members share a zone.
 pub fn near_servers(
     cluster: &Cluster,
     desired: &Desired,

@@ -30,7 +30,8 @@ pub(super) fn findings(
     if !away.is_empty() {
         words = format!("{words}; {} not", are(&away));
     }
-    // A lost voter leaves the membership before its successor comes. Growth is no loss, unless it is stuck.
+    // A lost voter leaves the membership before its successor comes. Growth is no loss, unless it
+    // is stuck.
     let is_stuck = observed
         .with_role(Role::Voter)
         .any(|id| observed.members[&id].trouble.is_some());

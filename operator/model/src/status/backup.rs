@@ -39,7 +39,8 @@ pub(super) fn status(
         .oldest
         .map(|it| it + Duration::from_nanos(999_999_999));
     let time = |at: Option<Now>| Now::from_second(at?.as_second()).ok().map(Time);
-    // A new shipper cannot know what was there before it. While no operator watches, old points also expire in the normal way.
+    // A new shipper cannot know what was there before it. While no operator watches, old points
+    // also expire in the normal way.
     let has_vanished = |end: &Time| {
         is_empty
             || !observed.unwatched
@@ -126,7 +127,8 @@ pub(super) fn backed_up(
     Some((BACKED_UP, reason == SHIPPING, reason, words.into()))
 }
 
-/// True if the backup's end is this ensemble's. After a restore it is that of the old history, or of a source that still runs.
+/// True if the backup's end is this ensemble's. After a restore it is that of the old history, or
+/// of a source that still runs.
 fn is_of_this_history(
     observed: &Observed,
     status: Option<&BackupStatus>,
@@ -149,7 +151,8 @@ fn suspended(observed: &Observed, previous: &ZooKeeperEnsembleStatus, now: Now) 
         return (BACKED_UP, false, SUSPENDED_BEHIND, kept.message.clone());
     }
     let failed = before.filter(|it| BACKUP_FAILURES.contains(&it.reason.as_str()));
-    // A bucket that has just gone silent gives no error before the shipper ends. But the last upload takes a moment if all is well.
+    // A bucket that has just gone silent gives no error before the shipper ends. But the last
+    // upload takes a moment if all is well.
     let is_overdue = before.is_some_and(|it| {
         it.reason == SUSPENDED
             && now.as_second() - it.last_transition_time.0.as_second() > FAILING_S
@@ -212,5 +215,6 @@ const BEGAN_EMPTY_S: i64 = 24 * 3600;
 const FAILING_S: i64 = 15;
 /// Longer than a restart of the shipper, and the time by which the status may lag.
 const SILENT_S: i64 = 60;
-/// Long enough for a scrape. The alert lasts longer, but a drill of the new backup need not wait for that.
+/// Long enough for a scrape. The alert lasts longer, but a drill of the new backup need not wait
+/// for that.
 const GAP_SHOWN_S: i64 = 120;

@@ -18,8 +18,9 @@ use crate::plan::{Plan, QUORUM_LOST, Reason, SUSPENDED, Step};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-/// The status of an ensemble that cannot be managed: its spec is invalid (`InvalidSpec`), or its objects contradict
-/// each other (`Contradiction`). The record of the members is kept. Nobody observes them, so the conditions about them are `Unknown`.
+/// The status of an ensemble that cannot be managed: its spec is invalid (`InvalidSpec`), or its
+/// objects contradict each other (`Contradiction`). The record of the members is kept. Nobody
+/// observes them, so the conditions about them are `Unknown`.
 pub fn blocked(
     previous: &ZooKeeperEnsembleStatus,
     generation: Option<i64>,
@@ -209,7 +210,8 @@ fn progress(
         reason
     };
     let mut why_stalled = words.clone();
-    // Guesses would lead away from a cause that is known. If all members are silent, the operator's own way may be blocked.
+    // Guesses would lead away from a cause that is known. If all members are silent, the operator's
+    // own way may be blocked.
     let is_explained = (1..status.members.len()).contains(&availability::unreachable(status).len())
         || observed.members.values().any(|it| it.trouble.is_some());
     let waits =
@@ -222,7 +224,8 @@ fn progress(
     }
     // A user has asked for the pause, so nothing is being done and nothing is wrong.
     let works = !at_rest && !matches!(plan.waiting, Some(Reason::Paused(_) | Reason::Suspended));
-    // Flux and Helm wait while `Reconciling` holds, and otherwise fail on `Stalled`. A slow start, or a node that is being added, is worth the wait.
+    // Flux and Helm wait while `Reconciling` holds, and otherwise fail on `Stalled`. A slow start,
+    // or a node that is being added, is worth the wait.
     let works = works
         && stalled
             .is_none_or(|it| ["DeadlineExceeded", "QuotaOrScheduling", OBJECT_HELD].contains(&it));

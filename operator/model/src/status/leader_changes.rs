@@ -1,11 +1,12 @@
 //! The judge of leader changes: it counts them and finds their causes.
 //!
-//! A new epoch is a change. Our own steps and the leader's fate give its cause, and the members' reasons where those show
-//! nothing. Members elect faster than the kubelet reports, so a silent leader may have crashed or may be cut off. Such a
-//! change stays undecided for a few seconds, because a count cannot be taken back.
+//! A new epoch is a change. Our own steps and the leader's fate give its cause, and the members'
+//! reasons where those show nothing. Members elect faster than the kubelet reports, so a silent
+//! leader may have crashed or may be cut off. Such a change stays undecided for a few seconds,
+//! because a count cannot be taken back.
 //!
-//! An election may use up several epochs. So they count as one change if the operator was watching, and one by one if
-//! it was not.
+//! An election may use up several epochs. So they count as one change if the operator was watching,
+//! and one by one if it was not.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use zoo::answers::Loss;
@@ -21,7 +22,8 @@ use crate::observed::{Disruption, Instance, Observed, TroubleKind, epoch};
 use crate::plan::{Plan, Step};
 use crate::wanted::cluster::Cluster;
 
-/// Tells if this process has watched an ensemble without a break since it last saw a leader. A new one has not.
+/// Tells if this process has watched an ensemble without a break since it last saw a leader. A new
+/// one has not.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LastPass {
     /// The last pass; `None` from a break until a pass sees a leader.
@@ -93,7 +95,8 @@ pub(super) fn leader_changes(
 /// The cause that the end of an epoch will get.
 #[derive(Clone, Copy, PartialEq)]
 enum Expectation {
-    /// The leader's fate can still show another. A budget may refuse our restart, and a silent leader may have crashed.
+    /// The leader's fate can still show another. A budget may refuse our restart, and a silent
+    /// leader may have crashed.
     Likely(Cause),
     /// The cause was seen. It outlasts the pod that showed it.
     Certain(Cause),
@@ -200,7 +203,8 @@ impl View<'_> {
         others.next().filter(|_| others.next().is_none())
     }
 
-    /// The expectation for a leader that serves. It has survived its failures, and at rest also our steps.
+    /// The expectation for a leader that serves. It has survived its failures, and at rest also our
+    /// steps.
     fn expect(&self, leader: ServerId, so_far: Expectation) -> Expectation {
         let is_needed = |id: ServerId| id == leader || Some(id.0) == self.partner(Some(leader.0));
         match (&self.plan.next, self.fate(Some(leader.0))) {
@@ -220,7 +224,8 @@ impl View<'_> {
     }
 }
 
-/// Notes that a new epoch has a leader. If others have led in between, only the first change has the expected cause.
+/// Notes that a new epoch has a leader. If others have led in between, only the first change has
+/// the expected cause.
 fn note_change(
     cx: &View<'_>,
     changes: &mut LeaderChanges,
@@ -242,7 +247,8 @@ fn note_change(
         count: 1,
         leaderless_ms: since.map(|it| (cx.now.as_millisecond() - it.0.as_millisecond()).max(0)),
     };
-    // A drain may take the operator and the leader together. The change that it has just seen coming is still one.
+    // A drain may take the operator and the leader together. The change that it has just seen
+    // coming is still one.
     let written = cx.previous.observed_at.as_ref();
     let is_fresh = written.is_some_and(|at| seconds(at.0, cx.now) <= HAND_OVER_S);
     // A new history skips epochs.
@@ -289,7 +295,8 @@ fn decide(cx: &View<'_>, changes: &mut LeaderChanges, expected: Expectation, cha
     record(cx, changes, LeaderChange { cause, ..change });
 }
 
-/// Counts a change. One member's word is enough for a handover, but only to the very next epoch: its leader may have crashed.
+/// Counts a change. One member's word is enough for a handover, but only to the very next epoch:
+/// its leader may have crashed.
 fn record(cx: &View<'_>, changes: &mut LeaderChanges, mut change: LeaderChange) {
     let explains = |it: Loss| it.is_handover && it.epoch == change.old_epoch;
     if change.cause == Unknown && change.epoch == change.old_epoch + 1 && cx.losses().any(explains)

@@ -302,8 +302,8 @@ fn operation(
     }
 }
 
-/// True if a status is worth writing. The members' progress changes all the time; if nothing else has changed, it is
-/// written at most every 30 seconds.
+/// True if a status is worth writing. The members' progress changes all the time; if nothing else
+/// has changed, it is written at most every 30 seconds.
 pub fn worth_writing(
     old: &ZooKeeperEnsembleStatus,
     new: &ZooKeeperEnsembleStatus,

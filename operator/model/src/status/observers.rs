@@ -1,6 +1,8 @@
-//! Sums up many observers in a line, and names those that stand out. `kubectl describe`, `zke`, the page and `local` all show this.
+//! Sums up many observers in a line, and names those that stand out. `kubectl describe`, `zke`, the
+//! page and `local` all show this.
 //!
-//! It has no figure that changes under load, because each change of the summary is written to the cluster at once.
+//! It has no figure that changes under load, because each change of the summary is written to the
+//! cluster at once.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,8 @@
-//! `status.sites`. Both sides judge a site by the same reports of its members: home has them from the voters, and the site first hand.
+//! `status.sites`. Both sides judge a site by the same reports of its members: home has them from
+//! the voters, and the site first hand.
 //!
-//! No message has a figure that changes under load, because each change of one is written to the cluster at once.
+//! No message has a figure that changes under load, because each change of one is written to the
+//! cluster at once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,7 +39,8 @@ pub(super) fn column(sites: &[SiteStatus]) -> Option<String> {
     each.reduce(|all, one| format!("{all}; {one}"))
 }
 
-/// Adds the condition about sites in trouble. At a site, it also explains why no client that writes can connect.
+/// Adds the condition about sites in trouble. At a site, it also explains why no client that writes
+/// can connect.
 pub(super) fn amend(observed: &Observed, sites: &[SiteStatus], facts: &mut Vec<Finding>) {
     let troubled = || sites.iter().filter(|it| it.state.is_trouble());
     let Some(first) = troubled().next() else {

@@ -1,4 +1,5 @@
-//! The columns of `kubectl get`, and the one verdict on health that `zke`, the page, the metrics and Argo CD show.
+//! The columns of `kubectl get`, and the one verdict on health that `zke`, the page, the metrics
+//! and Argo CD show.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +38,8 @@ pub(super) fn summary(
     judged(figures, status)
 }
 
-/// Adds the condition to look at first. An outage comes before what is stuck, and that before what is in progress.
+/// Adds the condition to look at first. An outage comes before what is stuck, and that before what
+/// is in progress.
 pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summary {
     let (holds, fails) = (
         |kind| status.condition(kind, "True"),

@@ -1,4 +1,5 @@
-//! A member's figures for the status. They never stand still, so each keeps its last value until it is clearly another.
+//! A member's figures for the status. They never stand still, so each keeps its last value until it
+//! is clearly another.
 
 use zoo::usage::Usage;
 

@@ -90,7 +90,8 @@ fn expansion(observed: &Observed) -> Option<Advice> {
     members.find_map(|(id, it)| Some(it.expansion.clone()?.of(*id)))
 }
 
-/// Names the fullest member, or a voter that is full: only those stop writes. The message has no size, which would change at each pass.
+/// Names the fullest member, or a voter that is full: only those stop writes. The message has no
+/// size, which would change at each pass.
 fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
     let is_voter = |id| {
         observed
@@ -150,7 +151,8 @@ fn awaits_rollout(observed: &Observed) -> bool {
         })
 }
 
-/// Asks the members, because a LimitRange or `memoryLimitInMb` can set a limit that `spec.resources` does not show. Only a kubelet evicts.
+/// Asks the members, because a LimitRange or `memoryLimitInMb` can set a limit that
+/// `spec.resources` does not show. Only a kubelet evicts.
 fn without_memory_limit(observed: &Observed) -> Option<String> {
     let ids = Vec::from_iter(observed.members.iter().filter_map(|(id, it)| {
         let is_unlimited = it.answer.as_ref()?.usage?.has_no_memory_limit;
@@ -208,7 +210,8 @@ fn crowded_node(observed: &Observed) -> Option<Advice> {
     )
 }
 
-/// Names a zone without which there is no quorum, and the voter to move. A volume stays in its zone, so it has to go.
+/// Names a zone without which there is no quorum, and the voter to move. A volume stays in its
+/// zone, so it has to go.
 fn crowded_zone(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
     let (zone, ids) = zones::crowded(observed)?;
     if !zones::are_enough(observed) {

@@ -1,4 +1,5 @@
-//! The backup that a manifest asks for, and the arguments of `zke` that ship it and seed from it. Pure.
+//! The backup that a manifest asks for, and the arguments of `zke` that ship it and seed from it.
+//! Pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -151,7 +152,8 @@ impl RestoreSpec {
 }
 
 impl<'a> Source<'a> {
-    /// The source of a recovery by the current manifest, so that a wrong URL can be corrected. `None` if it names none any more.
+    /// The source of a recovery by the current manifest, so that a wrong URL can be corrected.
+    /// `None` if it names none any more.
     pub fn of(
         record: &RecoveryStatus,
         backup: Option<&'a Backup>,
@@ -160,7 +162,8 @@ impl<'a> Source<'a> {
         if let Some(id) = record.source_member() {
             return Some(Self::Member(ServerId(id)));
         }
-        // An approval of the backup's end, or of the clone's own backup, does not cover another place.
+        // An approval of the backup's end, or of the clone's own backup, does not cover another
+        // place.
         let is_decided = record.from.is_some() || record.prefers_own_backup;
         let restore = restore.filter(|it| !is_decided || it.url.is_none() && it.history.is_none());
         if restore.is_none() && is_decided {
@@ -211,5 +214,6 @@ impl<'a> Source<'a> {
     }
 }
 
-/// The variable that names a shipper's ensemble, but no copy of it. So after a recovery, the shipper does not wait for its forerunner.
+/// The variable that names a shipper's ensemble, but no copy of it. So after a recovery, the
+/// shipper does not wait for its forerunner.
 pub const OWNER: &str = "ZKE_BACKUP_OWNER";

@@ -25,8 +25,8 @@ use crate::wanted::tls::Tls;
 
 /// The target state, as the manifest describes it.
 ///
-/// The status keeps it as JSON, to continue with while a later manifest is invalid. A later release of the operator
-/// must be able to read it, so new fields need a serde default.
+/// The status keeps it as JSON, to continue with while a later manifest is invalid. A later release
+/// of the operator must be able to read it, so new fields need a serde default.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cluster {
@@ -71,7 +71,8 @@ pub struct Cluster {
     pub min_ready_seconds: u32,
     /// True if members whose volume is lost or damaged are to be replaced.
     pub replace_damaged: bool,
-    /// How long a member's node may be lost before the member is replaced; `None` if it is not replaced.
+    /// How long a member's node may be lost before the member is replaced; `None` if it is not
+    /// replaced.
     pub after_node_lost: Option<Duration>,
     /// The ensemble's own PodMonitor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -145,7 +146,8 @@ pub struct RoleSpec {
     pub config: BTreeMap<String, String>,
     /// The volume.
     pub storage: StorageSpec,
-    /// True if the role's own `storage` inherits nothing from `spec.storage`, as in ensembles of release `fd1aefd`.
+    /// True if the role's own `storage` inherits nothing from `spec.storage`, as in ensembles of
+    /// release `fd1aefd`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub storage_stands_alone: bool,
     /// CPU and memory.
@@ -161,7 +163,8 @@ pub struct RoleSpec {
 pub struct Outside {
     /// Further names in the members' certificates: first hosts, then IP addresses.
     pub names: Vec<String>,
-    /// True if the membership must list all client addresses, false if none; `None` if either will do.
+    /// True if the membership must list all client addresses, false if none; `None` if either will
+    /// do.
     pub advertise: Option<bool>,
 }
 
@@ -219,7 +222,8 @@ impl Cluster {
         port.ok().filter(|port| *port != 0)
     }
 
-    /// The manifest for a member that has, or lacks, a volume for its log. A member keeps the volumes with which it has begun.
+    /// The manifest for a member that has, or lacks, a volume for its log. A member keeps the
+    /// volumes with which it has begun.
     #[must_use]
     pub fn with_log_volume(&self, has_it: Option<bool>) -> Self {
         let mut own = self.clone();
@@ -242,7 +246,8 @@ impl Cluster {
 
 /// The key of `zoo.cfg` for [`Cluster::observer_port`].
 pub const OBSERVER_PORT: &str = "observerMasterPort";
-/// The key by which servers keep each identity in its subtree. They repeat it in their answer to `conf`.
+/// The key by which servers keep each identity in its subtree. They repeat it in their answer to
+/// `conf`.
 pub const CONFINEMENT: &str = "confinement";
 /// Maximum length of an ensemble's name.
 pub(super) const NAME_MAX: usize = 40;

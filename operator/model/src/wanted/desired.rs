@@ -1,8 +1,9 @@
 //! `Cluster` → what the members of each role should run with. Pure.
 //!
-//! A template holds what all members of a role share, and its hash tells whether a running member is up to date.
-//! [`crate::wanted::render`] adds what differs between members (ports, folders) and the membership. These are not part
-//! of the hash, so neither a promotion nor a new member causes restarts.
+//! A template holds what all members of a role share, and its hash tells whether a running member
+//! is up to date. [`crate::wanted::render`] adds what differs between members (ports, folders) and
+//! the membership. These are not part of the hash, so neither a promotion nor a new member causes
+//! restarts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,7 +35,8 @@ pub struct Template {
     pub stage: TlsStage,
     /// Changes if a member has to restart to follow the template.
     pub hash: String,
-    /// Changes if a restart is needed because of the manifest. Other restarts come from the operator's release.
+    /// Changes if a restart is needed because of the manifest. Other restarts come from the
+    /// operator's release.
     pub manifest_hash: String,
     /// Like `hash`, but without CPU and memory, which a pod may get in place.
     pub shape_hash: String,
@@ -60,7 +62,8 @@ impl Desired {
 }
 
 impl Template {
-    /// Lets servers call from this place, besides those that the manifest or the server's default allows.
+    /// Lets servers call from this place, besides those that the manifest or the server's default
+    /// allows.
     pub fn allow_from(&mut self, origin: &str) {
         let key = zoo::keys::find("quorum.allowFrom").expect("the key is in the table");
         let list = self
@@ -70,7 +73,8 @@ impl Template {
         *list = format!("{list},{origin}");
     }
 
-    /// How long a voter that has lost its data may have to wait for its vote after its start: twice `initLimit`.
+    /// How long a voter that has lost its data may have to wait for its vote after its start: twice
+    /// `initLimit`.
     pub fn vote_returns_within(&self) -> Duration {
         let number = |key: &str| self.keys.get(key).and_then(|value| value.parse().ok());
         let ticks: u64 = number("initLimit").unwrap_or_default();
@@ -95,7 +99,8 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         .collect();
     keys.extend(spec.config.clone());
     if role == Role::Voter {
-        // A future voter begins as an observer. It must have the data on disk before a quorum depends on it.
+        // A future voter begins as an observer. It must have the data on disk before a quorum
+        // depends on it.
         keys.remove("syncEnabled");
         keys.remove("observer.syncEnabled");
     }
@@ -103,7 +108,8 @@ fn template(cluster: &Cluster, role: Role) -> Template {
     add_own_words(&mut keys);
     keys.extend(cluster.sasl.as_ref().map(|_| super::sasl::setting()));
     if keys["admin.enableServer"].eq_ignore_ascii_case("true") {
-        // The AdminServer has no TLS here, and these commands are open to everybody while `/` has its first ACL.
+        // The AdminServer has no TLS here, and these commands are open to everybody while `/` has
+        // its first ACL.
         for command in ["snapshot", "restore", "shed"] {
             let key = format!("admin.{command}.enabled");
             keys.entry(key).or_insert("false".into());
@@ -163,7 +169,8 @@ fn hashes(
         &pod,
         &overrides,
     );
-    // Without TLS both hashes are those of releases that had none, so that an upgrade restarts nobody.
+    // Without TLS both hashes are those of releases that had none, so that an upgrade restarts
+    // nobody.
     let stage = cluster.tls.stage;
     let (hash, manifest_hash) = match stage.has_tls() {
         true => (
@@ -189,7 +196,8 @@ pub fn hash_of(data: &impl Serialize) -> String {
     hex::encode(&Sha1::digest(text.as_bytes())[..5])
 }
 
-/// The operator queries the members by four-letter words, so a user's whitelist must not lock it out.
+/// The operator queries the members by four-letter words, so a user's whitelist must not lock it
+/// out.
 fn add_own_words(keys: &mut BTreeMap<String, String>) {
     let list = keys.entry("4lw.commands.whitelist".into()).or_default();
     if list.trim() == "*" {
@@ -205,15 +213,15 @@ fn add_own_words(keys: &mut BTreeMap<String, String>) {
     }
 }
 
-/// Increase this when pods are created differently and running ones must be replaced. A newer operator alone restarts
-/// nobody.
+/// Increase this when pods are created differently and running ones must be replaced. A newer
+/// operator alone restarts nobody.
 const TEMPLATE_VERSION: u32 = 1;
 
 /// Four-letter words that the operator needs.
 const OWN_WORDS: [&str; 6] = ["conf", "isro", "mntr", "ruok", "srvr", "stat"];
 
-/// The settings of every member unless the manifest overrides them, including those that an ensemble needs to work with
-/// this operator.
+/// The settings of every member unless the manifest overrides them, including those that an
+/// ensemble needs to work with this operator.
 const DEFAULTS: [(&str, &str); 8] = [
     ("admin.enableServer", "false"),
     ("autopurge.purgeInterval", "1"),

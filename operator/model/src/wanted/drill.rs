@@ -1,5 +1,6 @@
-//! The throw-away copy into which `zke drill` restores a backup. It is built from a list of harmless settings, so it has no backup,
-//! aliases or tenants, and no label by which a Service of the source could select it.
+//! The throw-away copy into which `zke drill` restores a backup. It is built from a list of
+//! harmless settings, so it has no backup, aliases or tenants, and no label by which a Service of
+//! the source could select it.
 
 use serde_json::json;
 
@@ -13,7 +14,8 @@ pub fn name(source: &str) -> String {
     start.chain(SUFFIX.chars()).collect()
 }
 
-/// A single voter that begins with the backup at `url`, up to `zxid`. `cluster` is the validated `source`.
+/// A single voter that begins with the backup at `url`, up to `zxid`. `cluster` is the validated
+/// `source`.
 pub fn copy(
     source: &ZooKeeperEnsemble,
     cluster: &Cluster,

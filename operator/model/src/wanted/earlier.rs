@@ -1,7 +1,7 @@
 //! Ensembles that an earlier release has accepted. Pure.
 //!
-//! A rule that has become stricter refuses only new and changed values, and a field keeps the meaning with which the ensemble
-//! was created. "The first release" is `fd1aefd`.
+//! A rule that has become stricter refuses only new and changed values, and a field keeps the
+//! meaning with which the ensemble was created. "The first release" is `fd1aefd`.
 
 use std::collections::BTreeMap;
 
@@ -46,23 +46,25 @@ pub fn as_accepted(ensemble: &ZooKeeperEnsemble) -> Option<Cluster> {
     validate_except(ensemble, &|_, _, _| true).ok()
 }
 
-/// The manifest, if the first release has accepted it. That release kept no copy. But it reported on availability only for
-/// manifests that it accepted.
+/// The manifest, if the first release has accepted it. That release kept no copy. But it reported
+/// on availability only for manifests that it accepted.
 pub fn accepted_by_first_release(ensemble: &ZooKeeperEnsemble) -> Option<Cluster> {
     let mut conditions = first_status(ensemble)?.conditions.iter();
     let available = conditions.find(|it| it.type_ == "Available" && it.status != "Unknown")?;
     as_accepted(ensemble).filter(|_| available.observed_generation == ensemble.metadata.generation)
 }
 
-/// True if no pod override has changed. They count as a whole: a new sidecar would get the rights of an old service account.
+/// True if no pod override has changed. They count as a whole: a new sidecar would get the rights
+/// of an old service account.
 pub fn has_same_overrides(cluster: &Cluster, before: &Cluster) -> bool {
     cluster.voters.overrides == before.voters.overrides
         && cluster.observers.overrides == before.observers.overrides
 }
 
 impl Tls {
-    /// True if members read the superuser's digest and the session secret from a Secret. The pods of an ensemble that an earlier
-    /// release has created do not mount it before they get TLS, since an upgrade of the operator restarts nothing.
+    /// True if members read the superuser's digest and the session secret from a Secret. The pods
+    /// of an ensemble that an earlier release has created do not mount it before they get TLS,
+    /// since an upgrade of the operator restarts nothing.
     pub fn has_secret_files(&self) -> bool {
         self.by_default || self.stage.has_tls()
     }
@@ -73,7 +75,8 @@ impl Tls {
     }
 }
 
-/// A new `zoo.cfg` under which sessions stay valid: with the `kept` session secret, or without one like the `existing` files.
+/// A new `zoo.cfg` under which sessions stay valid: with the `kept` session secret, or without one
+/// like the `existing` files.
 pub fn keep_sessions(
     zoo_cfg: &str,
     kept: Option<&str>,
@@ -85,13 +88,15 @@ pub fn keep_sessions(
     }
 }
 
-/// True if an existing `zoo.cfg` is of an ensemble of the first release, which has no session secret.
+/// True if an existing `zoo.cfg` is of an ensemble of the first release, which has no session
+/// secret.
 pub fn lacks_session_secret(zoo_cfg: &str) -> bool {
     zoo_cfg.contains(SUPER_DIGEST) && !zoo_cfg.contains(SESSION_SECRET)
 }
 
-/// A new `zoo.cfg` for such an ensemble. With a secret, old and new members would each tell the other's clients that their
-/// sessions have expired. A secret in a file, which comes with TLS on Kubernetes, stays.
+/// A new `zoo.cfg` for such an ensemble. With a secret, old and new members would each tell the
+/// other's clients that their sessions have expired. A secret in a file, which comes with TLS on
+/// Kubernetes, stays.
 pub fn without_session_secret(zoo_cfg: &str) -> String {
     let start = format!("{SESSION_SECRET}=");
     let lines = zoo_cfg.split_inclusive('\n');
@@ -104,7 +109,8 @@ fn first_status(ensemble: &ZooKeeperEnsemble) -> Option<&ZooKeeperEnsembleStatus
     status.filter(|it| it.accepted_spec.is_none() && it.initial.is_some())
 }
 
-/// Validates all but the refused keys of `zoo.cfg` that the members of a role already `have`. Those stay as they are.
+/// Validates all but the refused keys of `zoo.cfg` that the members of a role already `have`. Those
+/// stay as they are.
 fn validate_except(
     ensemble: &ZooKeeperEnsemble,
     have: &dyn Fn(Role, &str, &str) -> bool,
@@ -135,7 +141,8 @@ fn validate_except(
     Ok(cluster)
 }
 
-/// In the first release, a role's `storage` replaced `spec.storage`. These are the fields that it had.
+/// In the first release, a role's `storage` replaced `spec.storage`. These are the fields that it
+/// had.
 fn inherit_no_storage(role: &mut RoleSpec, own: &RoleStorageSpec) {
     let (own, usual, storage) = (own.clone(), StorageSpec::default(), &mut role.storage);
     storage.size = own.size.unwrap_or(usual.size);

@@ -1,6 +1,7 @@
 //! The part of an edit that a cluster could refuse. Pure.
 //!
-//! Nothing else waits for a dry run: a user must be able to scale, suspend or recover while a webhook is down.
+//! Nothing else waits for a dry run: a user must be able to scale, suspend or recover while a
+//! webhook is down.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Refuses a memory limit that the present data does not fit. Pure.
 //!
-//! The canary period of a rollout cannot catch it: the first voter stays ready, but its limit makes the
-//! whole ensemble refuse writes.
+//! The canary period of a rollout cannot catch it: the first voter stays ready, but its limit makes
+//! the whole ensemble refuse writes.
 
 use k8s_openapi::api::core::v1::ResourceRequirements;
 

@@ -1,4 +1,5 @@
-//! Reads manifests: validates them, fills in defaults, and derives the settings that each member should run with. Pure.
+//! Reads manifests: validates them, fills in defaults, and derives the settings that each member
+//! should run with. Pure.
 
 pub mod backup;
 pub mod cluster;

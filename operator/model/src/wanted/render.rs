@@ -1,4 +1,5 @@
-//! Renders a member's `zoo.cfg`. Pure: text from a template, the member's own settings and a membership.
+//! Renders a member's `zoo.cfg`. Pure: text from a template, the member's own settings and a
+//! membership.
 
 use std::fmt::Write as _;
 
@@ -28,7 +29,8 @@ pub struct Place<'a> {
     pub metrics_port: u16,
     /// `super:…`, made by [`super_digest`].
     pub super_digest: &'a str,
-    /// Folder from which it reads that digest and the session secret; `None` if they are to stand in `zoo.cfg`.
+    /// Folder from which it reads that digest and the session secret; `None` if they are to stand
+    /// in `zoo.cfg`.
     pub secrets_dir: Option<&'a str>,
     /// File with its key and certificate.
     pub key_store: &'a str,
@@ -43,8 +45,9 @@ pub struct Place<'a> {
 pub enum MembershipSource {
     /// From `server.N` lines, for a member that starts for the first time.
     Servers(Membership),
-    /// The lines of its previous file: `server.N`, `group.N`, `weight.N` and `dynamicConfigFile`. Once a member has
-    /// run, what it wrote there is authoritative; with any other list it might form a quorum of its own.
+    /// The lines of its previous file: `server.N`, `group.N`, `weight.N` and `dynamicConfigFile`.
+    /// Once a member has run, what it wrote there is authoritative; with any other list it might
+    /// form a quorum of its own.
     Kept(Vec<String>),
 }
 
@@ -89,8 +92,9 @@ pub fn zoo_cfg(
     text
 }
 
-/// The session secret in the ensemble's `existing` files, if one has it. It must outlast the superuser's password: a member with
-/// another secret tells each client that comes back that its session has expired.
+/// The session secret in the ensemble's `existing` files, if one has it. It must outlast the
+/// superuser's password: a member with another secret tells each client that comes back that its
+/// session has expired.
 pub fn kept_session_secret(mut existing: impl Iterator<Item = impl AsRef<str>>) -> Option<String> {
     existing.find_map(|file| {
         let mut pairs = file
@@ -110,7 +114,8 @@ pub fn with_session_secret(zoo_cfg: &str, kept: Option<&str>) -> String {
     }
 }
 
-/// An existing `zoo.cfg` with the log level of a template, which its server follows as it runs. `None` if it has that level.
+/// An existing `zoo.cfg` with the log level of a template, which its server follows as it runs.
+/// `None` if it has that level.
 pub fn with_log_level(zoo_cfg: &str, template: &Template) -> Option<String> {
     with_key(zoo_cfg, LOG_LEVEL, template.keys.get(LOG_LEVEL))
 }
@@ -122,8 +127,9 @@ pub fn with_zone(zoo_cfg: &str, template: &Template, zone: &String) -> Option<St
     is_wanted.then(|| with_key(zoo_cfg, ZONE, Some(zone)))?
 }
 
-/// The same with the observer masters in its zone, unless the manifest names them. A pod has no zone while it is made again. So
-/// a file that has the key changes only in an ensemble that `is_whole`, and a restart does not rewrite the files of a whole zone.
+/// The same with the observer masters in its zone, unless the manifest names them. A pod has no
+/// zone while it is made again. So a file that has the key changes only in an ensemble that
+/// `is_whole`, and a restart does not rewrite the files of a whole zone.
 pub fn with_near_servers(
     zoo_cfg: &str,
     template: &Template,
@@ -135,8 +141,8 @@ pub fn with_near_servers(
     may_change.then(|| with_key(zoo_cfg, NEAR_SERVERS, near))?
 }
 
-/// The same with a grace for sessions during a take-over, unless the manifest sets one. The addresses of all the old pods die, and a
-/// client may spend its timeout on each round over them.
+/// The same with a grace for sessions during a take-over, unless the manifest sets one. The
+/// addresses of all the old pods die, and a client may spend its timeout on each round over them.
 pub fn with_session_grace(zoo_cfg: &str, template: &Template, cluster: &Cluster) -> Option<String> {
     let own = cluster
         .take_over_phase()
@@ -161,7 +167,8 @@ fn with_key(zoo_cfg: &str, key: &str, value: Option<&String>) -> Option<String> 
     (own.last().copied() != wanted.as_deref()).then(|| lines.join("\n") + "\n")
 }
 
-/// An existing `zoo.cfg` with this digest of the superuser. `None` if it has that one, or names a file for it.
+/// An existing `zoo.cfg` with this digest of the superuser. `None` if it has that one, or names a
+/// file for it.
 pub fn with_super_digest(zoo_cfg: &str, digest: &str) -> Option<String> {
     let mut pairs = zoo_cfg.lines().filter_map(|line| line.split_once('='));
     let (_, own) = pairs.find(|(key, own)| *key == SUPER_DIGEST && *own != digest)?;
@@ -199,8 +206,8 @@ pub fn super_digest(password: &str) -> String {
     format!("super:{}", BASE64_STANDARD.encode(digest))
 }
 
-/// The secret from which the passwords of a new ensemble's sessions are derived. Anyone who may know the digest may know
-/// it too.
+/// The secret from which the passwords of a new ensemble's sessions are derived. Anyone who may
+/// know the digest may know it too.
 pub fn session_secret(super_digest: &str) -> String {
     BASE64_STANDARD.encode(Sha1::digest(
         format!("sessions of {super_digest}").as_bytes(),
@@ -237,7 +244,8 @@ fn tls_lines(text: &mut String, stage: TlsStage, place: &Place<'_>) {
     }
 }
 
-/// A value as a properties file requires it. Servers read ISO 8859-1, so all but printable ASCII is escaped.
+/// A value as a properties file requires it. Servers read ISO 8859-1, so all but printable ASCII is
+/// escaped.
 pub fn escaped(value: &str) -> String {
     let escape = |unit: u16| match u8::try_from(unit) {
         Ok(b'\\') => "\\\\".to_owned(),
@@ -252,7 +260,8 @@ fn line(text: &mut String, key: &str, value: &str) {
     writeln!(text, "{key}={value}").expect("a String takes all that is written to it");
 }
 
-/// The setting that keeps a server with an empty disk from beginning a history, even if no voter has one.
+/// The setting that keeps a server with an empty disk from beginning a history, even if no voter
+/// has one.
 pub const NO_NEW_HISTORY: (&str, &str) = ("db.autocreate", "false");
 
 /// The key of the superuser's digest, and the name of its file in [`Place::secrets_dir`].

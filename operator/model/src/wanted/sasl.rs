@@ -35,7 +35,8 @@ pub fn files(spec: &SaslSpec, given: &Files) -> Result<Files, String> {
     ]))
 }
 
-/// The image with Kerberos that belongs to `image`; `None` if that has a digest, which fits no other.
+/// The image with Kerberos that belongs to `image`; `None` if that has a digest, which fits no
+/// other.
 pub fn kerberos_image(image: &str) -> Option<String> {
     let name = image.rsplit('/').next().filter(|it| !it.contains('@'))?;
     Some(match name.split_once(':') {

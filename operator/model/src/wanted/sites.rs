@@ -1,4 +1,5 @@
-//! The changes that sites make to a manifest: at home, the server ids of each; at a site, all that its Secret says.
+//! The changes that sites make to a manifest: at home, the server ids of each; at a site, all that
+//! its Secret says.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -9,14 +10,16 @@ use crate::membership::{SERVER_ID_MAX, ServerId};
 use crate::wanted::cluster::Cluster;
 
 impl Cluster {
-    /// True if no new member may get this id, because a server elsewhere has it. Sessions are numbered by it.
+    /// True if no new member may get this id, because a server elsewhere has it. Sessions are
+    /// numbered by it.
     pub(crate) fn reserves(&self, id: ServerId) -> bool {
         let has_it =
             |ids: &RangeInclusive<u8>| u8::try_from(id.0).is_ok_and(|it| ids.contains(&it));
         self.external.contains(&id) || self.site_ids.values().any(has_it)
     }
 
-    /// Gives each site its ids. Those on record stay, so that one site's coming and going changes no other's Secret.
+    /// Gives each site its ids. Those on record stay, so that one site's coming and going changes
+    /// no other's Secret.
     pub(crate) fn place_sites(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
         let recorded = |site: &SiteSpec| {
             let record = status?.sites.iter().find(|it| it.name == site.name)?;
@@ -38,7 +41,8 @@ impl Cluster {
         }
     }
 
-    /// The name of the Secret that this ensemble is to read, because it is a site or about to become one.
+    /// The name of the Secret that this ensemble is to read, because it is a site or about to
+    /// become one.
     pub fn site_secret(&self, status: Option<&ZooKeeperEnsembleStatus>) -> Option<&str> {
         let name = self.follow.as_ref()?.secret_name.as_deref();
         name.filter(|_| self.is_standby_by(status))
@@ -49,7 +53,8 @@ impl Cluster {
         (self.home, self.secret_problem) = (read.clone().ok(), read.err());
     }
 
-    /// Fills in what a site leaves to its home. The record stands in for a Secret that is gone, and outlasts a promotion.
+    /// Fills in what a site leaves to its home. The record stands in for a Secret that is gone, and
+    /// outlasts a promotion.
     pub fn join_home(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
         let is_standby = self.is_standby_by(status);
         let follows_servers = self.follow.iter().any(|it| it.secret_name.is_none());
@@ -76,7 +81,8 @@ impl Cluster {
         }
     }
 
-    /// True for a standby before its promotion, as far as that is known without a look at the members.
+    /// True for a standby before its promotion, as far as that is known without a look at the
+    /// members.
     pub(crate) fn is_standby_by(&self, status: Option<&ZooKeeperEnsembleStatus>) -> bool {
         match status.filter(|it| it.initial.is_some()) {
             Some(status) => status.is_standby(),
@@ -92,8 +98,8 @@ impl Cluster {
     }
 }
 
-/// The free range that keeps most of the ids from `before`, whose members would have to be replaced. Among equals the highest,
-/// because home's own members count from 1.
+/// The free range that keeps most of the ids from `before`, whose members would have to be
+/// replaced. Among equals the highest, because home's own members count from 1.
 fn best_range(
     count: usize,
     before: Option<&RangeInclusive<u8>>,

@@ -1,7 +1,8 @@
 //! A `ZookeeperCluster`, as Solr's operator writes it → the spec of an ensemble. Pure.
 //!
-//! The spec has only the fields that follow from that object, so people can set the others on the ensemble itself. Values are
-//! passed on unchecked: the ensemble's schema and validation judge them.
+//! The spec has only the fields that follow from that object, so people can set the others on the
+//! ensemble itself. Values are passed on unchecked: the ensemble's schema and validation judge
+//! them.
 
 use serde_json::{Map, Value, json};
 
@@ -19,7 +20,8 @@ pub struct Translation {
     pub ignored: Vec<String>,
 }
 
-/// The name of the ensemble for a `ZookeeperCluster`. With the same name, its pod `NAME-1` would be Solr's second host.
+/// The name of the ensemble for a `ZookeeperCluster`. With the same name, its pod `NAME-1` would be
+/// Solr's second host.
 pub fn ensemble_name(cluster: &str) -> String {
     let cloud = cluster.strip_suffix("-solrcloud-zookeeper");
     if let Some(cloud) = cloud.filter(|it| it.len() <= CLOUD_MAX) {
@@ -68,7 +70,8 @@ fn unsupported(theirs: &Value) -> Vec<String> {
     paths
 }
 
-/// The keys of `zoo.cfg`. Servers of such a cluster check no ACLs, and Solr's pages ask them with four-letter words.
+/// The keys of `zoo.cfg`. Servers of such a cluster check no ACLs, and Solr's pages ask them with
+/// four-letter words.
 fn config(theirs: &Value, ignored: &mut Vec<String>) -> Map<String, Value> {
     let mut config = Map::new();
     config.insert("skipACL".into(), "yes".into());
@@ -97,7 +100,8 @@ fn config(theirs: &Value, ignored: &mut Vec<String>) -> Map<String, Value> {
     config
 }
 
-/// The `-Dkey=value` among Java's flags, each with its place. That is where Solr's users raise `jute.maxbuffer`.
+/// The `-Dkey=value` among Java's flags, each with its place. That is where Solr's users raise
+/// `jute.maxbuffer`.
 fn java_properties<'a>(
     env: &'a Value,
     ignored: &mut Vec<String>,
@@ -116,7 +120,8 @@ fn java_properties<'a>(
     properties
 }
 
-/// A cluster without volumes gets small ones that go with it. Members with an `emptyDir` would not survive a lost quorum.
+/// A cluster without volumes gets small ones that go with it. Members with an `emptyDir` would not
+/// survive a lost quorum.
 fn storage(theirs: &Value) -> Value {
     let kind = theirs["storageType"].as_str().unwrap_or_default();
     if kind.eq_ignore_ascii_case("ephemeral") {
@@ -133,7 +138,8 @@ fn storage(theirs: &Value) -> Value {
     }))
 }
 
-/// The label `app` stays behind: by it, the old Services and the old PodDisruptionBudget would select our pods.
+/// The label `app` stays behind: by it, the old Services and the old PodDisruptionBudget would
+/// select our pods.
 fn pod(name: &str, theirs: &Value) -> Value {
     let pod = &theirs["pod"];
     let labels = fields(&theirs["labels"]).chain(fields(&pod["labels"]));
@@ -196,7 +202,8 @@ fn is_empty(value: &Value) -> bool {
     [json!(null), json!(false), json!({}), json!([])].contains(value)
 }
 
-/// The fields that are translated, or that every such object has and that mean nothing here, by their parent.
+/// The fields that are translated, or that every such object has and that mean nothing here, by
+/// their parent.
 const KNOWN: [(&str, &[&str]); 3] = [
     (
         "",

@@ -34,7 +34,8 @@ impl Cluster {
         }
     }
 
-    /// The key of `zoo.cfg` under the old names. Its end restarts the members, which then get the session secret.
+    /// The key of `zoo.cfg` under the old names. Its end restarts the members, which then get the
+    /// session secret.
     pub(super) fn mixed_keys(&self) -> Option<(String, String)> {
         self.old_names()
             .map(|_| ("db.autocreate".into(), "false".into()))

@@ -1,4 +1,5 @@
-//! The TLS that a manifest asks for, the stage that its ensemble has reached, and the keys of `zoo.cfg` for that stage.
+//! The TLS that a manifest asks for, the stage that its ensemble has reached, and the keys of
+//! `zoo.cfg` for that stage.
 
 use std::time::Duration;
 
@@ -31,7 +32,8 @@ pub struct Tls {
     /// The stage that members are started with. It comes from the status, see [`Self::resume`].
     #[serde(skip)]
     pub stage: TlsStage,
-    /// True if the servers use TLS among themselves when the manifest has no `tls`. It comes from the status, too.
+    /// True if the servers use TLS among themselves when the manifest has no `tls`. It comes from
+    /// the status, too.
     #[serde(skip)]
     pub by_default: bool,
     /// The highest stage that is possible for now.
@@ -40,8 +42,9 @@ pub struct Tls {
 }
 
 impl Tls {
-    /// Continues where the status says. An ensemble that an earlier release has created has a status without `tls`, and stays
-    /// plain. If the status is lost, the stages of the `running` members count. Without both, the ensemble is new.
+    /// Continues where the status says. An ensemble that an earlier release has created has a
+    /// status without `tls`, and stays plain. If the status is lost, the stages of the `running`
+    /// members count. Without both, the ensemble is new.
     pub fn resume(&mut self, status: Option<&ZooKeeperEnsembleStatus>, running: &[TlsStage]) {
         let recorded = status.and_then(|status| status.tls.as_ref());
         let is_older = status.is_some_and(|status| status.initial.is_some());

@@ -1,6 +1,8 @@
-//! The last template that worked. While a rollout is stopped, pods are made from it instead of from the manifest.
+//! The last template that worked. While a rollout is stopped, pods are made from it instead of from
+//! the manifest.
 //!
-//! It holds only what a rollout changes. Numbers of members, volumes and the stage of TLS are always the current ones.
+//! It holds only what a rollout changes. Numbers of members, volumes and the stage of TLS are
+//! always the current ones.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +10,8 @@ use super::cluster::{Cluster, RoleSpec};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::sasl::SaslSpec;
 
-/// The part of a manifest that members were ready with. The status keeps it as JSON, so new fields need a serde default.
+/// The part of a manifest that members were ready with. The status keeps it as JSON, so new fields
+/// need a serde default.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Working {

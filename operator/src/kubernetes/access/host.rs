@@ -1,4 +1,5 @@
-//! A shared ensemble during one pass: its certificates, what its members enforce, and a session as its superuser.
+//! A shared ensemble during one pass: its certificates, what its members enforce, and a session as
+//! its superuser.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

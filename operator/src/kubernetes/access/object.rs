@@ -36,7 +36,8 @@ pub(super) async fn read_live(
     .await
 }
 
-/// Adds or removes the finalizer. Only an access whose data is to be deleted has it, so no other holds up a namespace's deletion.
+/// Adds or removes the finalizer. Only an access whose data is to be deleted has it, so no other
+/// holds up a namespace's deletion.
 pub(super) async fn set_finalizer<M>(
     ctx: &Context<M>,
     access: &ZooKeeperAccess,
@@ -61,8 +62,8 @@ pub(super) async fn set_finalizer<M>(
     written.map(drop).map_err(failed)
 }
 
-/// Writes the outcome of a pass into the status, if that changes it. A passing trouble keeps the record of what was handed out,
-/// and any trouble that of the subtree.
+/// Writes the outcome of a pass into the status, if that changes it. A passing trouble keeps the
+/// record of what was handed out, and any trouble that of the subtree.
 pub(super) async fn report<M>(
     ctx: &Context<M>,
     access: &ZooKeeperAccess,

@@ -1,4 +1,5 @@
-//! One pass over the accesses to one ensemble. It remembers nothing: the grants in the ensemble tell who has been admitted.
+//! One pass over the accesses to one ensemble. It remembers nothing: the grants in the ensemble
+//! tell who has been admitted.
 //!
 //! A cache is never a reason to lock anybody out or to delete data. The access is read live first.
 
@@ -26,7 +27,8 @@ use crate::tenant::{NOT_ALLOWED, NOT_ENFORCED, NotReady, Tenant, identity_kind, 
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
 
-/// Looks after these accesses, and locks out all others. Returns the time until the next pass, if nothing changes before.
+/// Looks after these accesses, and locks out all others. Returns the time until the next pass, if
+/// nothing changes before.
 pub async fn pass<M: Members>(
     ctx: &Context<M>,
     key: &Key,
@@ -107,7 +109,8 @@ async fn read_ensemble<M>(
             format!("ensemble {key} is not shared; its owner must set spec.access"),
         ));
     }
-    // Its writes would go to the source, and withdraw the grants of all accesses that only the source's cluster has.
+    // Its writes would go to the source, and withdraw the grants of all accesses that only the
+    // source's cluster has.
     if ensemble.status.iter().any(|it| it.is_standby()) && !is_site(&ensemble) {
         return Err(NotReady::new(
             NOT_ALLOWED,
@@ -190,7 +193,8 @@ async fn hand_out<M>(
     })
 }
 
-/// On a site, an access writes nothing to the ensemble. It gets the identity that its namesake has at home.
+/// On a site, an access writes nothing to the ensemble. It gets the identity that its namesake has
+/// at home.
 async fn pass_on(
     host: &Host<'_>,
     access: &ZooKeeperAccess,
@@ -225,10 +229,12 @@ fn is_site(ensemble: &ZooKeeperEnsemble) -> bool {
     ensemble.status.iter().any(|it| it.is_site())
 }
 
-/// The time, in ms, since which an application may have used its subtree; `None` if it was never told of it.
+/// The time, in ms, since which an application may have used its subtree; `None` if it was never
+/// told of it.
 ///
-/// A restore of the access loses its status, but brings the Secret. Anybody can make such a Secret. So it counts only if the ensemble has
-/// always allowed the namespace, which would have got the subtree in any case.
+/// A restore of the access loses its status, but brings the Secret. Anybody can make such a Secret.
+/// So it counts only if the ensemble has always allowed the namespace, which would have got the
+/// subtree in any case.
 fn promised_since(
     ensemble: &ZooKeeperEnsemble,
     access: &ZooKeeperAccess,
@@ -288,7 +294,8 @@ async fn finish<M>(
     set_finalizer(ctx, &access, false).await
 }
 
-/// Withdraws each grant whose access is deleted or not allowed. That includes those that a restored backup has brought back.
+/// Withdraws each grant whose access is deleted or not allowed. That includes those that a restored
+/// backup has brought back.
 async fn lock_out_others(host: &Host<'_>, accesses: &[ZooKeeperAccess]) -> Result<(), NotReady> {
     let (cx, mut outcome) = (host.cx, Ok(()));
     let stays = |it: &ZooKeeperAccess| {

@@ -1,4 +1,5 @@
-//! The Secret of an access. Its content never decides on a subtree or a name, because the application may change it.
+//! The Secret of an access. Its content never decides on a subtree or a name, because the
+//! application may change it.
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
@@ -25,7 +26,8 @@ pub(super) struct AccessSecret {
 }
 
 impl AccessSecret {
-    /// Refuses a Secret of somebody else. A restore drops owners, so the label counts for one that has none.
+    /// Refuses a Secret of somebody else. A restore drops owners, so the label counts for one that
+    /// has none.
     pub(super) async fn read(
         cx: &EnsembleApi<'_>,
         access: &ZooKeeperAccess,
@@ -176,7 +178,8 @@ pub(super) async fn cancel_request(
     Ok(())
 }
 
-/// Asks cert-manager, if the ensemble has an issuer. That happens in the ensemble's namespace, since an Issuer serves only its own.
+/// Asks cert-manager, if the ensemble has an issuer. That happens in the ensemble's namespace,
+/// since an Issuer serves only its own.
 async fn offer(cx: &EnsembleApi<'_>, tenant: &Tenant) -> Result<Option<Offer>, BackendError> {
     let Some(request) = Request::of(cx.cluster, &[]) else {
         return Ok(None);

@@ -1,4 +1,5 @@
-//! A tenant's nodes, written as the superuser. Each function may be interrupted and repeated, and writes only what differs.
+//! A tenant's nodes, written as the superuser. Each function may be interrupted and repeated, and
+//! writes only what differs.
 //!
 //! ```text
 //! /search                                  marked as the operator's
@@ -14,8 +15,9 @@ use node_client::{Acl, Client, CreateMode, CreateOptions, Error, ErrorCode, Id, 
 use crate::crd::sharing::Quota;
 use crate::tenant::Tenant;
 
-/// False if the tenant's subtree may hold somebody else's data. It does not if the node of its namespace is the operator's, or if
-/// the subtree is newer than the time, in ms, since which it has been `promised` to the tenant.
+/// False if the tenant's subtree may hold somebody else's data. It does not if the node of its
+/// namespace is the operator's, or if the subtree is newer than the time, in ms, since which it has
+/// been `promised` to the tenant.
 pub(super) async fn claim(
     zk: &Client,
     tenant: &Tenant,
@@ -29,7 +31,8 @@ pub(super) async fn claim(
     Ok(promised.is_some_and(|since| root.is_none_or(|it| it.ctime >= since)))
 }
 
-/// Takes over the node of a namespace that applications have made on the way to their subtrees, once it holds nothing else.
+/// Takes over the node of a namespace that applications have made on the way to their subtrees,
+/// once it holds nothing else.
 async fn mark_parent(zk: &Client, tenant: &Tenant) -> Result<(), Error> {
     let parent = tenant.parent();
     if read(zk, &parent).await?.as_deref() != Some("") {
@@ -46,7 +49,8 @@ async fn mark_parent(zk: &Client, tenant: &Tenant) -> Result<(), Error> {
     zk.set(&parent, MARK, None).await.map(drop)
 }
 
-/// A grant for some of the tenant's subtree that the operator cannot rely on. Anybody could make one before the servers confined clients.
+/// A grant for some of the tenant's subtree that the operator cannot rely on. Anybody could make
+/// one before the servers confined clients.
 pub(super) async fn foreign_grant(zk: &Client, tenant: &Tenant) -> Result<Option<String>, Error> {
     let inside = format!("{}/", tenant.path());
     let is_inside = |line: &str| format!("{}/", line.trim()).starts_with(&inside);
@@ -55,7 +59,8 @@ pub(super) async fn foreign_grant(zk: &Client, tenant: &Tenant) -> Result<Option
         let (data, stat) = zk.get(&node).await?;
         let text = String::from_utf8_lossy(&data);
         let is_foreign = match node == grant_node(tenant) {
-            // Its data is replaced. But an ephemeral node or a container could vanish, and leave the subtree open.
+            // Its data is replaced. But an ephemeral node or a container could vanish, and leave
+            // the subtree open.
             true => stat.ephemeral_owner != 0 || stat.cversion != 0,
             false => text.trim_start_matches('\u{feff}').lines().any(is_inside),
         };
@@ -66,7 +71,8 @@ pub(super) async fn foreign_grant(zk: &Client, tenant: &Tenant) -> Result<Option
     Ok(None)
 }
 
-/// Gives a tenant its subtree. The `identity`, as `scheme:id`, gets in only when the quota is there.
+/// Gives a tenant its subtree. The `identity`, as `scheme:id`, gets in only when the quota is
+/// there.
 pub(super) async fn grant(
     zk: &Client,
     tenant: &Tenant,
@@ -145,7 +151,8 @@ pub(super) async fn erase(zk: &Client, tenant: &Tenant) -> Result<(), Error> {
     Ok(())
 }
 
-/// Writes the nodes of docs/reference/protocol.md §2.9. Servers count the subtree when the second one is created.
+/// Writes the nodes of docs/reference/protocol.md §2.9. Servers count the subtree when the second
+/// one is created.
 async fn limit(zk: &Client, tenant: &Tenant, quota: Quota) -> Result<(), Error> {
     let node = quota_node(&tenant.path());
     for folder in [&quota_node(&tenant.parent()), &node] {

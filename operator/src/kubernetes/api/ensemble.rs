@@ -1,7 +1,8 @@
-//! One ensemble's objects during one pass: what was read of them, and the requests that all kinds have in common.
+//! One ensemble's objects during one pass: what was read of them, and the requests that all kinds
+//! have in common.
 //!
-//! Deletions name the UID and resourceVersion that were read, so they cannot hit anything else. All that is created or applied gets
-//! `spec.labels` and `spec.annotations`.
+//! Deletions name the UID and resourceVersion that were read, so they cannot hit anything else. All
+//! that is created or applied gets `spec.labels` and `spec.annotations`.
 
 use std::borrow::Cow;
 use std::fmt::Debug;
@@ -141,7 +142,8 @@ impl EnsembleApi<'_> {
         Ok(())
     }
 
-    /// Merges changes into the metadata of an object, provided that it has not changed since it was read.
+    /// Merges changes into the metadata of an object, provided that it has not changed since it was
+    /// read.
     pub(crate) async fn patch_metadata<K: Namespaced>(
         &self,
         object: &K,
@@ -171,8 +173,8 @@ impl EnsembleApi<'_> {
         Ok(())
     }
 
-    /// Notes the version of a mounted object on a member's pod. Its kubelet then updates the files at once, instead of within a
-    /// minute or two.
+    /// Notes the version of a mounted object on a member's pod. Its kubelet then updates the files
+    /// at once, instead of within a minute or two.
     pub(crate) async fn wake_kubelet(
         &self,
         id: ServerId,
@@ -215,14 +217,15 @@ impl EnsembleApi<'_> {
         self.claim_seen(&names::data_claim(&self.cluster.name, id))
     }
 
-    /// Refuses to take over a foreign object that happens to have the name of one of ours. Reads only its metadata.
+    /// Refuses to take over a foreign object that happens to have the name of one of ours. Reads
+    /// only its metadata.
     pub(crate) async fn check_name<K: Namespaced>(&self, name: &str) -> Result<(), BackendError> {
         let found = self.metadata::<K>(name).await?;
         found.map_or(Ok(()), |it| self.check_ours(&it))
     }
 
-    /// Checks that this ensemble owns an object, or that an earlier ensemble of this name has left it behind (`kubectl delete
-    /// --cascade=orphan`). The latter is recognised by its label.
+    /// Checks that this ensemble owns an object, or that an earlier ensemble of this name has left
+    /// it behind (`kubectl delete --cascade=orphan`). The latter is recognised by its label.
     pub(crate) fn check_ours<K: Namespaced>(&self, object: &K) -> Result<(), BackendError> {
         if self.owns(object) || object.labels().get(names::ENSEMBLE) == Some(&self.cluster.name) {
             return Ok(());

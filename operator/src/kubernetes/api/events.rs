@@ -74,7 +74,8 @@ impl Events {
             action: notice.action.to_owned(),
             secondary: notice.member.map(|id| pod(regarding, id)),
         };
-        // A recorder that is reused would only count later events of the same reason, and drop their messages.
+        // A recorder that is reused would only count later events of the same reason, and drop
+        // their messages.
         let recorder = Recorder::new(self.client.clone(), self.reporter.clone());
         let publish = recorder.publish(&event, regarding);
         match tokio::time::timeout(PUBLISH_TIMEOUT, publish).await {

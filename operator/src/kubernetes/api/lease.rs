@@ -1,11 +1,12 @@
 //! Leader election between operators: only the holder of the lease is active.
 //!
-//! A lease alone does not fence off its former holder: a process that was suspended still believes in a lease that it
-//! has lost. So every write first asks [`Fence`], which knows until when the lease is certainly ours, and the writes
-//! themselves carry preconditions. Renewals have their own client and task, so that nothing else can delay them.
+//! A lease alone does not fence off its former holder: a process that was suspended still believes
+//! in a lease that it has lost. So every write first asks [`Fence`], which knows until when the
+//! lease is certainly ours, and the writes themselves carry preconditions. Renewals have their own
+//! client and task, so that nothing else can delay them.
 //!
-//! Other machines' clocks are not trusted. A lease counts as expired when its record has not changed for its duration,
-//! measured here from when we first saw the record.
+//! Other machines' clocks are not trusted. A lease counts as expired when its record has not
+//! changed for its duration, measured here from when we first saw the record.
 
 use std::time::Duration;
 
@@ -108,7 +109,8 @@ impl Keeper {
         (keeper, Fence(Some(fence)))
     }
 
-    /// Keeps the lease until `stop` completes, and then releases it. Returns early if the lease is lost.
+    /// Keeps the lease until `stop` completes, and then releases it. Returns early if the lease is
+    /// lost.
     pub async fn keep_until(mut self, stop: impl Future<Output = ()>) -> Option<LeaseLost> {
         let lost = tokio::select! {
             lost = self.keep() => Some(lost),
@@ -120,8 +122,8 @@ impl Keeper {
         lost
     }
 
-    /// Acquires the lease as soon as possible and renews it. Returns if it could not be renewed in time; then this
-    /// process must no longer act, and should end.
+    /// Acquires the lease as soon as possible and renews it. Returns if it could not be renewed in
+    /// time; then this process must no longer act, and should end.
     async fn keep(&mut self) -> LeaseLost {
         loop {
             let held = *self.until.borrow();
@@ -194,7 +196,8 @@ impl Keeper {
             Move::Write(spec) => self.write(spec).await?,
         };
         let Some(lease) = lease else {
-            // Someone else has written first, so look again. It need not be a rival; any edit of the lease is enough.
+            // Someone else has written first, so look again. It need not be a rival; any edit of
+            // the lease is enough.
             self.seen = None;
             self.look().await?;
             return Ok(holds && self.is_ours());
@@ -327,7 +330,8 @@ fn taken(before: &LeaseSpec, identity: &str, clock: Timestamp) -> LeaseSpec {
     }
 }
 
-/// How long the holder may rely on a record. The record itself says so, since its holder may be of another release.
+/// How long the holder may rely on a record. The record itself says so, since its holder may be of
+/// another release.
 fn duration(spec: &LeaseSpec) -> Duration {
     let seconds = spec
         .lease_duration_seconds
@@ -337,7 +341,8 @@ fn duration(spec: &LeaseSpec) -> Duration {
 
 /// How long others wait after the last renewal before they take over.
 const LEASE_DURATION: Duration = Duration::from_secs(15);
-/// This process stops acting this much earlier, so that a write in flight is over before anyone else may act.
+/// This process stops acting this much earlier, so that a write in flight is over before anyone
+/// else may act.
 const MARGIN: Duration = Duration::from_secs(5);
 const RENEW_EVERY: Duration = Duration::from_secs(3);
 const RETRY_EVERY: Duration = Duration::from_secs(1);

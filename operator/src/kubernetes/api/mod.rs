@@ -1,4 +1,5 @@
-//! Calls to the API server. Each has a timeout, and failures are classified by what to do about them.
+//! Calls to the API server. Each has a timeout, and failures are classified by what to do about
+//! them.
 
 pub(super) mod ensemble;
 pub mod events;

@@ -1,5 +1,5 @@
-//! Tracks the health of the watches, for the HTTP endpoints. A watch that fails keeps reporting errors; one that works
-//! is silent while nothing changes.
+//! Tracks the health of the watches, for the HTTP endpoints. A watch that fails keeps reporting
+//! errors; one that works is silent while nothing changes.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,6 +1,7 @@
 //! Watches the accesses, and schedules a pass for each ensemble that is shared or asked for.
 //!
-//! A cluster may lack the kind, and the account the rights on it. Nothing else waits for these watches.
+//! A cluster may lack the kind, and the account the rights on it. Nothing else waits for these
+//! watches.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -51,7 +52,8 @@ pub(in crate::kubernetes) async fn run<M: Members>(
     futures::join!(join_all(watches), schedule(ctx, caches, &stores));
 }
 
-/// Fills the cache, once that is possible. After the start, it only asks again while an ensemble is shared.
+/// Fills the cache, once that is possible. After the start, it only asks again while an ensemble is
+/// shared.
 async fn watch(api: Api<Guarded>, writer: Writer<Guarded>, caches: &Caches) {
     while let Err(error) = call(
         "listing accesses",
@@ -117,7 +119,8 @@ async fn schedule<M: Members>(ctx: &Context<M>, caches: &Caches, stores: &[Store
     }
 }
 
-/// The accesses to each ensemble. It is empty while none can be read: without the kind, each would seem to be deleted.
+/// The accesses to each ensemble. It is empty while none can be read: without the kind, each would
+/// seem to be deleted.
 fn by_ensemble(caches: &Caches, stores: &[Store<Guarded>]) -> BTreeMap<Key, Vec<ZooKeeperAccess>> {
     let mut all = BTreeMap::new();
     if stores
@@ -135,7 +138,8 @@ fn by_ensemble(caches: &Caches, stores: &[Store<Guarded>]) -> BTreeMap<Key, Vec<
     all
 }
 
-/// A hash of all that calls for a pass when it changes. The deletion of an object raises its generation.
+/// A hash of all that calls for a pass when it changes. The deletion of an object raises its
+/// generation.
 fn edition(caches: &Caches, key: &Key, accesses: &[ZooKeeperAccess]) -> String {
     let ensemble = caches.ensemble(key);
     let status = ensemble

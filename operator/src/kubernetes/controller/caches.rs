@@ -1,5 +1,5 @@
-//! Watches the ensembles, their pods, claims and other objects, and the nodes. Each change triggers a pass over an
-//! ensemble.
+//! Watches the ensembles, their pods, claims and other objects, and the nodes. Each change triggers
+//! a pass over an ensemble.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -95,9 +95,9 @@ impl Caches {
         }
     }
 
-    /// Waits until there is something to manage: the nodes and everything in at least one namespace have been read. The
-    /// other namespaces get a moment to follow, because they too tell which ensembles are being updated. One that may
-    /// not be watched does not hold up the rest.
+    /// Waits until there is something to manage: the nodes and everything in at least one namespace
+    /// have been read. The other namespaces get a moment to follow, because they too tell which
+    /// ensembles are being updated. One that may not be watched does not hold up the rest.
     pub(crate) async fn ready(&self) {
         // An error would mean that a watch has ended, which does not happen while the caches exist.
         let _ = self.nodes.wait_until_ready().await;
@@ -141,7 +141,8 @@ impl Caches {
         self.scopes.iter().flat_map(|it| it.pods.of(key)).collect()
     }
 
-    /// The namespaces that have been read completely. Only there are all objects of an ensemble known.
+    /// The namespaces that have been read completely. Only there are all objects of an ensemble
+    /// known.
     fn read(&self) -> impl Iterator<Item = &Scope> {
         let scopes = self.scopes.iter();
         scopes.filter(|scope| scope.ready().now_or_never().is_some())
@@ -205,7 +206,8 @@ impl Begun<'_> {
         }
     }
 
-    /// Watches the ensembles. Only changes by users trigger a pass, not our own writes of the status.
+    /// Watches the ensembles. Only changes by users trigger a pass, not our own writes of the
+    /// status.
     fn ensembles(&mut self, namespace: Option<&String>) -> Store<Guarded> {
         let api: Api<Guarded> = self.api(namespace);
         let mut has_changed = changes_of(|ensemble: &Guarded| {
@@ -237,7 +239,8 @@ impl Begun<'_> {
         cache
     }
 
-    /// Watches the PodMonitors, once the cluster knows them. After the start, it only asks again while an ensemble wants one.
+    /// Watches the PodMonitors, once the cluster knows them. After the start, it only asks again
+    /// while an ensemble wants one.
     fn monitors(
         &mut self,
         namespace: Option<&String>,
@@ -372,7 +375,8 @@ impl Begun<'_> {
     }
 }
 
-/// Makes a function that takes an object's name, the object, and whether it is gone. It returns true if the relevant `part` has changed.
+/// Makes a function that takes an object's name, the object, and whether it is gone. It returns
+/// true if the relevant `part` has changed.
 fn changes_of<K, T: PartialEq>(part: impl Fn(&K) -> T) -> impl FnMut(&str, &K, bool) -> bool {
     let mut last = BTreeMap::new();
     move |name, object, gone| {
@@ -407,7 +411,8 @@ fn trim<K: Resource>(object: &mut K) {
     object.meta_mut().managed_fields = None;
 }
 
-/// Objects in one page of a list. A page is parsed whole before it is trimmed, so its size shows in the peak of memory.
+/// Objects in one page of a list. A page is parsed whole before it is trimmed, so its size shows in
+/// the peak of memory.
 const PAGE: u32 = 100;
 const LOOK_FOR_KIND_EVERY: Duration = Duration::from_secs(5);
 const OTHERS_WITHIN: Duration = Duration::from_secs(2);
@@ -423,7 +428,8 @@ mod tests {
 
     use super::*;
 
-    /// An API server with an ensemble `demo` in each namespace. Pods in namespace `b` are forbidden unless `allowed`.
+    /// An API server with an ensemble `demo` in each namespace. Pods in namespace `b` are forbidden
+    /// unless `allowed`.
     fn client(allowed: &Arc<AtomicBool>) -> Client {
         let allowed = Arc::clone(allowed);
         let service = tower::service_fn(move |request: Request<Body>| {

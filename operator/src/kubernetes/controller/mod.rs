@@ -46,8 +46,9 @@ pub(super) struct Controller<'a, M> {
     pub(super) concurrency: usize,
 }
 
-/// A context for each class of ensembles. They differ only in their clients, so that each class has its own rate limit: a repair
-/// takes some twenty requests, and none of them waits behind routine work.
+/// A context for each class of ensembles. They differ only in their clients, so that each class has
+/// its own rate limit: a repair takes some twenty requests, and none of them waits behind routine
+/// work.
 pub(super) struct Lanes<M> {
     pub(super) leaderless: Context<M>,
     pub(super) degraded: Context<M>,

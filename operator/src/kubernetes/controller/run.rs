@@ -194,8 +194,8 @@ async fn work(
     }
 }
 
-/// Waits until there is something to manage, but not for ever. A new process may have more luck, and people notice a
-/// pod that keeps restarting.
+/// Waits until there is something to manage, but not for ever. A new process may have more luck,
+/// and people notice a pod that keeps restarting.
 async fn first_read(caches: &Caches, health: &Health, limit: Duration) -> Result<(), RunError> {
     let read = tokio::time::timeout(limit, caches.ready());
     let read = beating(health, read).await;
@@ -231,7 +231,8 @@ async fn config() -> Result<Config, RunError> {
     let mut config = Config::infer()
         .await
         .map_err(|error| RunError::Config(error.to_string()))?;
-    // The client's own retries can last for minutes. They are not needed, since a failed pass is repeated anyway.
+    // The client's own retries can last for minutes. They are not needed, since a failed pass is
+    // repeated anyway.
     config.default_retry = false;
     config.connect_timeout = Some(CONNECT_TIMEOUT);
     config.write_timeout = Some(CONNECT_TIMEOUT);
@@ -246,8 +247,8 @@ fn client(config: Config, metrics: &Metrics, rate: NonZeroU16) -> Result<Client,
     Ok(builder.with_layer(&traffic).build())
 }
 
-/// Lists the ensembles once, so that missing rights or a missing CRD are reported at startup. Access to one of the
-/// namespaces is enough.
+/// Lists the ensembles once, so that missing rights or a missing CRD are reported at startup.
+/// Access to one of the namespaces is enough.
 async fn check_served(client: &Client, namespaces: &[String]) -> Result<(), RunError> {
     let in_namespace = |namespace: &String| Api::namespaced(client.clone(), namespace);
     let apis: Vec<Api<ZooKeeperEnsemble>> = match namespaces {

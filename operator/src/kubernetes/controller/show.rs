@@ -10,8 +10,8 @@ use crate::kubernetes::ensemble::pass::{Outcome, errors};
 use crate::kubernetes::ensemble::status::accepted;
 use crate::kubernetes::schedule::queue::Key;
 
-/// Shows what a pass over `ensemble` has found. If it has not got that far, shows the stored status: an ensemble must
-/// not vanish from the metrics just when something is wrong with it.
+/// Shows what a pass over `ensemble` has found. If it has not got that far, shows the stored
+/// status: an ensemble must not vanish from the metrics just when something is wrong with it.
 pub fn show<M>(
     ctx: &Context<M>,
     board: &Board,

@@ -106,8 +106,8 @@ async fn healthz(State((_, health)): State<(Monitor, Health)>) -> Response {
 
 async fn readyz(State((_, health)): State<(Monitor, Health)>) -> Response {
     if health.is_ready() {
-        // One namespace that cannot be watched does not make the pod unready, because drains and upgrades would wait
-        // for it.
+        // One namespace that cannot be watched does not make the pod unready, because drains and
+        // upgrades would wait for it.
         return match health.watches().troubles() {
             none if none.is_empty() => "ok\n".into_response(),
             some => format!("ok, except:\n{some}").into_response(),

@@ -1,6 +1,7 @@
 //! Asks the API server in dry runs, before a manifest comes into force and before a member stops.
 //!
-//! The quota is the last check of admission. So an object that only exceeds a quota has passed all other checks.
+//! The quota is the last check of admission. So an object that only exceeds a quota has passed all
+//! other checks.
 
 use std::time::Duration;
 
@@ -82,7 +83,8 @@ pub(super) async fn check_restart(
     })
 }
 
-/// Checks all that a lost member would need to come back, and that the quota lasts for the whole rollout.
+/// Checks all that a lost member would need to come back, and that the quota lasts for the whole
+/// rollout.
 async fn check_edit(cx: &EnsembleApi<'_>, edit: &Edit) -> Result<(), ApiError> {
     let status = cx.status();
     let mut swaps = Vec::new();
@@ -120,7 +122,8 @@ async fn check_edit(cx: &EnsembleApi<'_>, edit: &Edit) -> Result<(), ApiError> {
     check_pods(cx, swaps).await
 }
 
-/// The API server accepts a claim of any class. With a mistyped one, no lost member could be replaced.
+/// The API server accepts a claim of any class. With a mistyped one, no lost member could be
+/// replaced.
 async fn check_classes(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
     let api = Api::<StorageClass>::all(cx.client.clone());
     for name in outgoing::new_classes(cx.cluster, &cx.seen) {
@@ -196,7 +199,8 @@ async fn check_swaps(
             // These figures include what webhooks and LimitRanges add.
             each.extend(asked);
             if !quotas.iter().any(|it| it.name == quota.name) {
-                // It may count one priority class alone, and then gets nothing back from a pod of another.
+                // It may count one priority class alone, and then gets nothing back from a pod of
+                // another.
                 if swap.count > 0 && swap.old.iter().all(|old| is_of_other_class(&pod, old)) {
                     check_room(&quota, &each, &Amounts::new())?;
                 }
@@ -263,5 +267,6 @@ fn next_pod(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Pod {
     pod::pod(&cx.ensemble, cx.cluster, cx.desired, cx.settings, id, role)
 }
 
-/// Somebody may have raised the quota. A webhook that hangs holds up a pass for ten seconds, so this is longer.
+/// Somebody may have raised the quota. A webhook that hangs holds up a pass for ten seconds, so
+/// this is longer.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(20);

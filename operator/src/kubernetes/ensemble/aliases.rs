@@ -1,7 +1,8 @@
-//! Keeps `spec.aliases`. Their Services may belong to others, and are not watched, but read every few seconds.
+//! Keeps `spec.aliases`. Their Services may belong to others, and are not watched, but read every
+//! few seconds.
 //!
-//! An empty ConfigMap owns the objects of each alias. It is in the caches, so an alias that has left the manifest is always
-//! found, and an ensemble without aliases costs no request.
+//! An empty ConfigMap owns the objects of each alias. It is in the caches, so an alias that has
+//! left the manifest is always found, and an ensemble without aliases costs no request.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +22,8 @@ use crate::kubernetes::seen::{by_name, health};
 use crate::observed::Observed;
 use crate::status::Now;
 
-/// The endpoints that were last published for each Service, and when. Those of the pods stand for all others.
+/// The endpoints that were last published for each Service, and when. Those of the pods stand for
+/// all others.
 #[derive(Debug, Default)]
 pub(crate) struct Aliases {
     published: BTreeMap<String, (Vec<Endpoint>, Now)>,
@@ -30,7 +32,8 @@ pub(crate) struct Aliases {
 }
 
 impl Aliases {
-    /// Publishes the members, and deletes what the manifest no longer has. An error with one alias does not hold up the others.
+    /// Publishes the members, and deletes what the manifest no longer has. An error with one alias
+    /// does not hold up the others.
     pub(crate) async fn update(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -114,7 +117,8 @@ async fn publish(
     cx.apply(&slice.map_err(refused)?).await.map(drop)
 }
 
-/// Refuses a Service that leads to other pods. Its clients would get now one history, and now the other.
+/// Refuses a Service that leads to other pods. Its clients would get now one history, and now the
+/// other.
 async fn check_unused(cx: &EnsembleApi<'_>, service: &Service) -> Result<(), BackendError> {
     let selector = service.spec.iter().flat_map(|it| &it.selector).flatten();
     let labels = Vec::from_iter(selector.map(|(key, value)| format!("{key}={value}")));

@@ -1,6 +1,7 @@
 //! `observe`, `publish` and `execute` for an ensemble on Kubernetes.
 //!
-//! The facts behind a step were read live in the same pass. The operator may crash after any request, and each is safe to repeat.
+//! The facts behind a step were read live in the same pass. The operator may crash after any
+//! request, and each is safe to repeat.
 
 use super::context::{Context, Memory};
 use super::gather::gather;
@@ -114,7 +115,8 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
 }
 
 impl<M: Members> KubernetesBackend<'_, M> {
-    /// Says in the status that the ensemble cannot be observed, if that lasts for more than a moment. Returns true if it does.
+    /// Says in the status that the ensemble cannot be observed, if that lasts for more than a
+    /// moment. Returns true if it does.
     pub(crate) async fn report(&mut self, error: &BackendError) -> Result<bool, BackendError> {
         let (cx, is_lasting) = (&self.cx, self.memory.failures.is_lasting(error.class()));
         if is_lasting {
@@ -190,7 +192,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 boxed(|| claims::set_retired(cx, *id, Some(&why))).await
             }
             Step::GrowVolume { id } => boxed(|| claims::grow(cx, *id)).await,
-            // Its file is rewritten when it starts. Until then the old file shows that this is still to be done.
+            // Its file is rewritten when it starts. Until then the old file shows that this is
+            // still to be done.
             Step::Restart { id } => boxed(|| memory.pods.restart(cx, observed, *id)).await,
             Step::MoveLeader { to } => boxed(|| self.move_leader(observed, *to)).await,
             Step::Resize { id } => {
@@ -259,12 +262,14 @@ impl<M: Members> KubernetesBackend<'_, M> {
         Ok(outcome?)
     }
 
-    /// Guards against a promotion that the operator has given up, but that is still on its way to the leader. Other members leave
-    /// the membership before they stop, which changes its version. Those that were to join a single voter follow outside it.
+    /// Guards against a promotion that the operator has given up, but that is still on its way to
+    /// the leader. Other members leave the membership before they stop, which changes its version.
+    /// Those that were to join a single voter follow outside it.
     ///
-    /// Removes running members that a single voter could still promote. This changes only the version of the membership.
-    /// It fails if their promotion has come first, or if the password cannot be read. If the only voter refuses the password
-    /// they are stopped anyway, because it would have to restart to learn it.
+    /// Removes running members that a single voter could still promote. This changes only the
+    /// version of the membership. It fails if their promotion has come first, or if the password
+    /// cannot be read. If the only voter refuses the password they are stopped anyway, because it
+    /// would have to restart to learn it.
     async fn void_late_promotion(
         &self,
         observed: &Observed,
@@ -308,7 +313,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
         }
     }
 
-    /// The best way to each of these members, provided that this process may still change the membership.
+    /// The best way to each of these members, provided that this process may still change the
+    /// membership.
     fn contacts_for_change(
         &self,
         ids: impl Iterator<Item = ServerId>,

@@ -1,7 +1,8 @@
 //! Keeps an ensemble's certificates in Secrets, and asks cert-manager for them.
 //!
-//! Secrets are not watched, because that takes the right to read all of them. They are read once, and again only before a step that
-//! relies on them, when the ensemble's object was edited, and now and then while the ensemble is not ready.
+//! Secrets are not watched, because that takes the right to read all of them. They are read once,
+//! and again only before a step that relies on them, when the ensemble's object was edited, and now
+//! and then while the ensemble is not ready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -73,7 +74,8 @@ impl CertCache {
         } else {
             (self.store, self.secrets, self.lacks_servers_secret) = Default::default();
             if !tls.has_secret_files() {
-                // A status that caches have not shown yet may say otherwise, so this is not remembered.
+                // A status that caches have not shown yet may say otherwise, so this is not
+                // remembered.
                 return Ok(());
             }
         }
@@ -87,7 +89,8 @@ impl CertCache {
         Ok(())
     }
 
-    /// The members whose files name the servers' Secret, if that is missing. A pod survives that only until its machine restarts.
+    /// The members whose files name the servers' Secret, if that is missing. A pod survives that
+    /// only until its machine restarts.
     pub(crate) fn lacking_secret(
         &self,
         cx: &EnsembleApi<'_>,
@@ -131,7 +134,8 @@ impl CertCache {
         Ok(found)
     }
 
-    /// The ways to each member, the best one first. They lead to the pods' own addresses, since DNS may lag behind.
+    /// The ways to each member, the best one first. They lead to the pods' own addresses, since DNS
+    /// may lag behind.
     pub(crate) fn contacts(&self, cx: &EnsembleApi<'_>) -> BTreeMap<ServerId, Vec<Contact>> {
         let host = names::certified_host(&cx.cluster.name, &cx.cluster.namespace);
         let ways = |(id, address): (ServerId, String)| {
@@ -215,13 +219,15 @@ impl CertCache {
     async fn read_requests(&mut self, cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
         let (mut requests, mut offers) = (BTreeMap::new(), BTreeMap::new());
         let mut unanswered = BTreeSet::new();
-        // Certificates are read before their Secrets, so the Secret of one that is ready holds the answer.
+        // Certificates are read before their Secrets, so the Secret of one that is ready holds the
+        // answer.
         for (holder, certificate) in list_certificates(cx).await? {
             unanswered.extend((!certificate.is_ready()).then_some(holder));
             requests.extend(certificate.request().map(|it| (holder, it)));
             let name = certificate.name_any();
             let issuer = cx.cluster.tls.issuer.as_ref();
-            // Until cert-manager has answered a changed request, the Secret holds a certificate of the previous issuer.
+            // Until cert-manager has answered a changed request, the Secret holds a certificate of
+            // the previous issuer.
             let is_answer = |it: ObjectMeta| issuer.is_some_and(|issuer| is_issued_by(&it, issuer));
             if secrets::metadata(cx, &name)
                 .await
@@ -288,7 +294,8 @@ fn in_the_way(error: BackendError) -> BackendError {
     }
 }
 
-/// True if cert-manager has noted this issuer on a Secret. An Issuer and a ClusterIssuer may have the same name.
+/// True if cert-manager has noted this issuer on a Secret. An Issuer and a ClusterIssuer may have
+/// the same name.
 fn is_issued_by(secret: &ObjectMeta, issuer: &IssuerRef) -> bool {
     let noted = |key: &str| secret.annotations.as_ref()?.get(key);
     noted("cert-manager.io/issuer-name") == Some(&issuer.name)

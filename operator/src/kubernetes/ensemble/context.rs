@@ -119,8 +119,8 @@ pub(crate) struct Written {
 }
 
 impl Written {
-    /// Records that our write replaced the object of this version. Writes are compare-and-set, so the version we
-    /// replaced cannot hold anyone else's change.
+    /// Records that our write replaced the object of this version. Writes are compare-and-set, so
+    /// the version we replaced cannot hold anyone else's change.
     pub(crate) fn note(&mut self, before: &ZooKeeperEnsemble, after: Arc<ZooKeeperEnsemble>) {
         self.replaced.extend(before.resource_version());
         self.object = Some(after);
@@ -144,16 +144,16 @@ impl Written {
     }
 }
 
-/// A switch for tests: ends the process before or after a certain kind of step, so that a test can examine what is left
-/// behind. Off by default.
+/// A switch for tests: ends the process before or after a certain kind of step, so that a test can
+/// examine what is left behind. Off by default.
 #[derive(Clone, Debug, Default)]
 pub struct Crash {
     /// The kind of step to crash before.
     pub before: Option<String>,
     /// The kind of step to crash after.
     pub after: Option<String>,
-    /// A file that is written at the crash. While it exists no process crashes, so the next one survives. Without a
-    /// marker every process crashes once.
+    /// A file that is written at the crash. While it exists no process crashes, so the next one
+    /// survives. Without a marker every process crashes once.
     pub marker: Option<PathBuf>,
 }
 

@@ -1,4 +1,5 @@
-//! Gathers the facts about an ensemble: from its objects, its members, and the memory of earlier passes.
+//! Gathers the facts about an ensemble: from its objects, its members, and the memory of earlier
+//! passes.
 
 use std::collections::BTreeMap;
 

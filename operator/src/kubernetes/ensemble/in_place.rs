@@ -1,4 +1,5 @@
-//! The changes that a running pod gets: its CPU and memory, its log level, its zone, its sites, and its place in the Services.
+//! The changes that a running pod gets: its CPU and memory, its log level, its zone, its sites, and
+//! its place in the Services.
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
@@ -18,10 +19,11 @@ use crate::wanted::render::{
     with_log_level, with_near_servers, with_session_grace, with_sites, with_zone,
 };
 
-/// Gives a pod the CPU and memory that a new one would get, and then its hashes. If the cluster refuses that, the pod loses its
-/// claim to the current shape, and the next pass restarts it.
+/// Gives a pod the CPU and memory that a new one would get, and then its hashes. If the cluster
+/// refuses that, the pod loses its claim to the current shape, and the next pass restarts it.
 ///
-/// Rewrite its `zoo.cfg` first. Until the pod has the same hash, that shows that this is still to be done.
+/// Rewrite its `zoo.cfg` first. Until the pod has the same hash, that shows that this is still to
+/// be done.
 pub(crate) async fn resize(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
@@ -82,7 +84,8 @@ async fn replace_resources(cx: &EnsembleApi<'_>, old: &Pod, new: &Pod) -> Result
     cx.write(what, request).await.map(drop)
 }
 
-/// Changes the keys that a running server follows in the files of members that may run, and nothing else in them. It needs no leader and no turn.
+/// Changes the keys that a running server follows in the files of members that may run, and nothing
+/// else in them. It needs no leader and no turn.
 pub(crate) async fn update_live_keys(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
@@ -145,7 +148,8 @@ pub(crate) async fn edit_files(
     Ok(())
 }
 
-/// Marks these members' pods as leaving, after the others as staying. The Services then select by that mark.
+/// Marks these members' pods as leaving, after the others as staying. The Services then select by
+/// that mark.
 pub(crate) async fn withdraw(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
@@ -163,7 +167,8 @@ pub(crate) async fn withdraw(
     Ok(())
 }
 
-/// Takes silent members out of the Services, and puts back those that answer again or are not to stop after all.
+/// Takes silent members out of the Services, and puts back those that answer again or are not to
+/// stop after all.
 pub(crate) async fn update_withdrawals(
     cx: &EnsembleApi<'_>,
     observed: &Observed,

@@ -1,4 +1,5 @@
-//! Brings `spec.labels` and `spec.annotations` to the objects that are seldom written: claims, files, Secrets and Certificates.
+//! Brings `spec.labels` and `spec.annotations` to the objects that are seldom written: claims,
+//! files, Secrets and Certificates.
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use kube::{Resource, ResourceExt};
@@ -15,7 +16,8 @@ use crate::kubernetes::parts::secrets;
 /// The memory of that.
 #[derive(Debug, Default)]
 pub(crate) struct Labels {
-    /// True if the objects that no cache shows may be outdated. The others tell, so that an ensemble at rest costs no request.
+    /// True if the objects that no cache shows may be outdated. The others tell, so that an
+    /// ensemble at rest costs no request.
     is_due: bool,
 }
 

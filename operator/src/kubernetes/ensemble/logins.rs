@@ -1,6 +1,8 @@
-//! Passes changes of the superuser's password and of the users for SASL on to the files of running members, which follow them.
+//! Passes changes of the superuser's password and of the users for SASL on to the files of running
+//! members, which follow them.
 //!
-//! Secrets are not watched, so their versions are read now and then. This is no step of the plan, and its errors fail no pass.
+//! Secrets are not watched, so their versions are read now and then. This is no step of the plan,
+//! and its errors fail no pass.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -111,6 +113,7 @@ async fn follow_superuser(
 
 /// Leaves the rest of a minute for the kubelet.
 const LOOK_EVERY: Duration = Duration::from_secs(45);
-/// Only one of so many looks includes the servers' Secret, because that costs a request for each ensemble. Running members keep
-/// their files without it, and the start of a member reads it anyway.
+/// Only one of so many looks includes the servers' Secret, because that costs a request for each
+/// ensemble. Running members keep their files without it, and the start of a member reads it
+/// anyway.
 const THOROUGH_EVERY: u64 = 10;

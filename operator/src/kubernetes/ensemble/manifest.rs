@@ -1,5 +1,5 @@
-//! Chooses the manifest in force. While the current one is invalid, or the cluster refuses its objects, the last accepted one stays,
-//! so that its members are still looked after.
+//! Chooses the manifest in force. While the current one is invalid, or the cluster refuses its
+//! objects, the last accepted one stays, so that its members are still looked after.
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
-//! [`pass`] looks at one ensemble and takes at most one step. `gather` asks all questions, and `backend` hands the step to `pods`,
-//! `claims`, `certificates` or the members. `upkeep` has the updates outside the plan. Each part keeps its own piece of [`context::Memory`].
+//! [`pass`] looks at one ensemble and takes at most one step. `gather` asks all questions, and
+//! `backend` hands the step to `pods`, `claims`, `certificates` or the members. `upkeep` has the
+//! updates outside the plan. Each part keeps its own piece of [`context::Memory`].
 
 mod admission;
 mod aliases;
@@ -26,8 +27,9 @@ mod stopping;
 mod upkeep;
 mod volumes;
 
-/// Makes a future in a stack frame of its own, and boxes it. An unoptimized build reserves room in the caller's frame for each future
-/// that the caller makes, and a pass makes enough large ones to overflow a thread's stack.
+/// Makes a future in a stack frame of its own, and boxes it. An unoptimized build reserves room in
+/// the caller's frame for each future that the caller makes, and a pass makes enough large ones to
+/// overflow a thread's stack.
 fn boxed<F>(make: impl FnOnce() -> F) -> std::pin::Pin<Box<F>> {
     Box::pin(make())
 }

@@ -32,7 +32,8 @@ async fn adopt_one<K: Namespaced>(
     else {
         return Ok(());
     };
-    // The cache may still show the very ensemble that has let go of it, and the object would be deleted with that.
+    // The cache may still show the very ensemble that has let go of it, and the object would be
+    // deleted with that.
     check_ensemble_is_current(cx).await?;
     let owner = cx.ensemble.controller_owner_ref(&());
     cx.patch_metadata(orphan, json!({"ownerReferences": [owner]}))

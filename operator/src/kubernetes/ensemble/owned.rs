@@ -64,7 +64,8 @@ impl Applied {
         }
     }
 
-    /// True if the cache shows what was applied, or, for as long as a cache may lag behind, what was there before.
+    /// True if the cache shows what was applied, or, for as long as a cache may lag behind, what
+    /// was there before.
     pub(crate) fn is_current(
         &self,
         content: &Value,

@@ -1,7 +1,7 @@
-//! Settles which operator manages an ensemble if two of them watch it, as with two releases of the chart. If both acted
-//! and had different images for the members, each would keep restarting what the other has just restarted. So only one
-//! of them acts. The other one asks in the status whether the first is still there, and takes over if there is no
-//! answer.
+//! Settles which operator manages an ensemble if two of them watch it, as with two releases of the
+//! chart. If both acted and had different images for the members, each would keep restarting what
+//! the other has just restarted. So only one of them acts. The other one asks in the status whether
+//! the first is still there, and takes over if there is no answer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,8 @@ use crate::kubernetes::schedule::queue::Key;
 use crate::kubernetes::seen::health;
 use crate::status::Now;
 
-/// True if this operator manages the ensemble. If another one is on record, asks it whether it is still there.
+/// True if this operator manages the ensemble. If another one is on record, asks it whether it is
+/// still there.
 pub(crate) async fn check<M>(
     ctx: &Context<M>,
     ensemble: &Arc<ZooKeeperEnsemble>,

@@ -1,7 +1,7 @@
 //! One pass over one ensemble.
 //!
-//! The caches only tell that there is something to do. Before a step is taken the object, its pods and its claims are
-//! read live and planned again, so no action depends on a cache.
+//! The caches only tell that there is something to do. Before a step is taken the object, its pods
+//! and its claims are read live and planned again, so no action depends on a cache.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,8 +38,8 @@ use crate::wanted::desired::desired;
 /// The result of a pass.
 #[derive(Debug, Default)]
 pub struct Outcome {
-    /// The manifest in force. `None` if there is nothing to do for the ensemble, because it is being deleted or has
-    /// never been valid.
+    /// The manifest in force. `None` if there is nothing to do for the ensemble, because it is
+    /// being deleted or has never been valid.
     pub cluster: Option<Cluster>,
     /// The plan; its `next` step was carried out.
     pub plan: Plan,
@@ -96,8 +96,8 @@ pub async fn pass<M: Members>(
     if memory.failures.of_steps >= TELL_AFTER_FAILURES
         && outcome.as_ref().is_ok_and(Outcome::kept_a_member)
     {
-        // Someone else's PodDisruptionBudget may never allow it. Waiting ensembles get the slot before the next
-        // attempt.
+        // Someone else's PodDisruptionBudget may never allow it. Waiting ensembles get the slot
+        // before the next attempt.
         ctx.turns.give_back(&Key::of(&ensemble));
     }
     outcome
@@ -116,7 +116,8 @@ fn own_error(pass: &Result<Outcome, BackendError>) -> Option<&BackendError> {
         .map_or_else(Some, |it| it.done.as_ref()?.as_ref().err())
 }
 
-/// How long to wait for the next pass if nothing happens before. A lasting error outside the plan must not slow down a repair.
+/// How long to wait for the next pass if nothing happens before. A lasting error outside the plan
+/// must not slow down a repair.
 pub fn pause(outcome: &Result<Outcome, BackendError>, memory: &Memory) -> Duration {
     let is_outdated = |it: &&BackendError| it.class() == Class::Outdated;
     let error = own_error(outcome).or_else(|| errors(outcome).find(is_outdated));
@@ -135,7 +136,8 @@ pub fn pause(outcome: &Result<Outcome, BackendError>, memory: &Memory) -> Durati
     }
 }
 
-/// Plans with the caches. If there is something to do, goes round once more with objects that were read live.
+/// Plans with the caches. If there is something to do, goes round once more with objects that were
+/// read live.
 async fn attempt<M: Members>(
     ctx: &Context<M>,
     mut ensemble: Arc<ZooKeeperEnsemble>,
@@ -183,7 +185,8 @@ async fn attempt<M: Members>(
         };
         let observed = boxed(|| observe(&mut backend)).await?;
         let plan = next(cluster, backend.cx.desired, &observed);
-        // Taking over the data of an earlier ensemble is not a step, but the status records it permanently.
+        // Taking over the data of an earlier ensemble is not a step, but the status records it
+        // permanently.
         if is_live || plan.next.is_none() && observed.claims_of == before.claims_of {
             return boxed(|| finish(backend, observed, &before, &owned)).await;
         }
@@ -203,7 +206,8 @@ async fn attempt<M: Members>(
     }
 }
 
-/// Observes. Even if that keeps failing, the manifest decides whether the data outlives the ensemble.
+/// Observes. Even if that keeps failing, the manifest decides whether the data outlives the
+/// ensemble.
 async fn observe<M: Members>(
     backend: &mut KubernetesBackend<'_, M>,
 ) -> Result<Observed, BackendError> {

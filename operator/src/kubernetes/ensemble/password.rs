@@ -1,5 +1,5 @@
-//! Keeps the operator's access while the superuser's password changes. It also tries the one before. If the members reject both,
-//! one is restarted.
+//! Keeps the operator's access while the superuser's password changes. It also tries the one
+//! before. If the members reject both, one is restarted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,7 +20,8 @@ pub(crate) struct Passwords(Arc<Mutex<BTreeMap<Option<String>, LastTwo>>>);
 type LastTwo = (String, Option<String>);
 
 impl Passwords {
-    /// Notes the `current` password, and returns the one before, which members have until their files are updated.
+    /// Notes the `current` password, and returns the one before, which members have until their
+    /// files are updated.
     pub(crate) fn before(&self, cx: &EnsembleApi<'_>, current: &str) -> Option<String> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (last, before) = all
@@ -59,12 +60,14 @@ impl Rejection {
         }
     }
 
-    /// Begins the wait anew, because a member may have accepted the password or is about to learn it.
+    /// Begins the wait anew, because a member may have accepted the password or is about to learn
+    /// it.
     pub(crate) fn restart_wait(&mut self) {
         self.since = None;
     }
 
-    /// Forgets the rejection if the Secret holds a different password. Somebody may have restored the old one.
+    /// Forgets the rejection if the Secret holds a different password. Somebody may have restored
+    /// the old one.
     pub(crate) async fn forget_if_outdated(&mut self, cx: &EnsembleApi<'_>) {
         // The steps that need the Secret report why it cannot be read.
         if let Some(rejected) = &self.password
@@ -80,12 +83,14 @@ impl Rejection {
         member.pod.uid.iter().any(|uid| self.pods.contains(uid))
     }
 
-    /// True if the password has been rejected for so long that members that know it are no longer waited for.
+    /// True if the password has been rejected for so long that members that know it are no longer
+    /// waited for.
     pub(crate) fn is_overdue(&self, now: Now) -> bool {
         let is_old = |since: Now| health::elapsed(since, now) >= PASSWORD_WAIT;
         self.since.is_some_and(is_old)
     }
 }
 
-/// How long a member that knows the superuser password may take to become healthy, before another one is restarted.
+/// How long a member that knows the superuser password may take to become healthy, before another
+/// one is restarted.
 const PASSWORD_WAIT: Duration = Duration::from_secs(300);

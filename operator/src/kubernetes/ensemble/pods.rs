@@ -37,9 +37,11 @@ pub(crate) struct Pods {
     fell_back: Option<Refused>,
     /// Members whose last pod found no room with the default requests.
     lack_room: BTreeSet<ServerId>,
-    /// Members whose pods the operator has ended to give them the current template, which may be the fix.
+    /// Members whose pods the operator has ended to give them the current template, which may be
+    /// the fix.
     updating: BTreeSet<ServerId>,
-    /// When lost nodes, pods without a node and running servers were first seen, see [`Seen::first_seen`].
+    /// When lost nodes, pods without a node and running servers were first seen, see
+    /// [`Seen::first_seen`].
     first_seen: BTreeMap<Now, Now>,
     /// Since when members have not answered.
     silent: BTreeMap<ServerId, Now>,
@@ -47,8 +49,8 @@ pub(crate) struct Pods {
     unstarted: BTreeMap<ServerId, Now>,
 }
 
-/// The API server has rejected a member's pod, because of a quota or a setting. An immediate retry would fail too, so
-/// other steps come first; one of them may even help.
+/// The API server has rejected a member's pod, because of a quota or a setting. An immediate retry
+/// would fail too, so other steps come first; one of them may even help.
 #[derive(Clone, Debug)]
 struct Refused {
     /// Number of earlier rejections in a row.
@@ -94,15 +96,16 @@ impl Pods {
             }
             let since = unstarted.get(id).copied().unwrap_or(cx.now);
             self.unstarted.insert(*id, since);
-            // Forget that the pod has served. Its image or a Secret may be gone, and the kubelet counts no crashes then.
+            // Forget that the pod has served. Its image or a Secret may be gone, and the kubelet
+            // counts no crashes then.
             if health::elapsed(since, cx.now) >= START_WAIT {
                 member.served_outdated_at = None;
             }
         }
     }
 
-    /// Starts each member that can be started. A failure does not hold up the others. A pod that is rejected is retried after a
-    /// pause, so that other steps can go ahead.
+    /// Starts each member that can be started. A failure does not hold up the others. A pod that is
+    /// rejected is retried after a pause, so that other steps can go ahead.
     pub(crate) async fn start(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -165,8 +168,8 @@ impl Pods {
         })
     }
 
-    /// If the current template keeps being refused, takes the last that worked. The first refusals say little, because a quota
-    /// counts the old pod for a moment after its end.
+    /// If the current template keeps being refused, takes the last that worked. The first refusals
+    /// say little, because a quota counts the old pod for a moment after its end.
     async fn start_or_fall_back(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -269,7 +272,8 @@ impl Pods {
         }
         let cluster = &cluster;
         write_config(cx, cluster.clone(), observed, id, secrets).await?;
-        // Recorded before the start: a member that may have run must never be mistaken for a new one.
+        // Recorded before the start: a member that may have run must never be mistaken for a new
+        // one.
         claims::note_started(cx, cluster, id).await?;
         let role = member.map_or(Role::Observer, |member| member.role);
         let mut pod = pod::pod(
@@ -314,7 +318,8 @@ impl Pods {
         Ok(())
     }
 
-    /// Creates a pod with the default requests, unless its last one had no room for them, or a quota or LimitRange forbids them.
+    /// Creates a pod with the default requests, unless its last one had no room for them, or a
+    /// quota or LimitRange forbids them.
     async fn create_pod(
         &self,
         cx: &EnsembleApi<'_>,
@@ -351,8 +356,8 @@ impl Refused {
     }
 }
 
-/// Checks that a pod that already exists is ours. If it was not found by its labels, someone has removed them, and
-/// they are restored.
+/// Checks that a pod that already exists is ours. If it was not found by its labels, someone has
+/// removed them, and they are restored.
 async fn check_pod(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(), BackendError> {
     let name = names::member(&cx.cluster.name, id);
     let pod: Pod = call(format!("reading pod {name}"), cx.api().get(&name)).await?;
@@ -381,7 +386,8 @@ pub(crate) async fn render(
     write_config(cx, cluster, observed, id, secrets).await
 }
 
-/// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not mount.
+/// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not
+/// mount.
 pub(super) async fn write_config(
     cx: &EnsembleApi<'_>,
     mut cluster: Cluster,

@@ -1,5 +1,6 @@
-//! Manages the objects that all members share: Services, budgets, the network policy, the ConfigMap for applications.
-//! They are applied when their content changes or when the cluster shows something else. Otherwise nothing is sent.
+//! Manages the objects that all members share: Services, budgets, the network policy, the ConfigMap
+//! for applications. They are applied when their content changes or when the cluster shows
+//! something else. Otherwise nothing is sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,7 +36,8 @@ struct Refusal {
 }
 
 impl SharedObjects {
-    /// Applies what differs and deletes what should not exist. An error with one object does not hold up the others.
+    /// Applies what differs and deletes what should not exist. An error with one object does not
+    /// hold up the others.
     pub(crate) async fn update(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -59,7 +61,8 @@ impl SharedObjects {
                         && !applied.as_ref().is_err_and(is_refused);
                     applied
                 }
-                // Clients keep what they read. So they get the name of a pod only if its member cannot have a Service.
+                // Clients keep what they read. So they get the name of a pod only if its member
+                // cannot have a Service.
                 Object::ConfigMap(_) if awaits_service => Ok(()),
                 Object::ConfigMap(it) => self.keep(cx, &**it, owned).await,
                 Object::PodDisruptionBudget(it) => self.keep(cx, &**it, owned).await,
@@ -83,8 +86,9 @@ impl SharedObjects {
         outcome
     }
 
-    /// Applies the voters' budget before the membership changes, since the operator may die right after that. If the
-    /// cluster refuses the budget, the change goes ahead, and [`Self::update`] reports the refusal.
+    /// Applies the voters' budget before the membership changes, since the operator may die right
+    /// after that. If the cluster refuses the budget, the change goes ahead, and [`Self::update`]
+    /// reports the refusal.
     pub(crate) async fn protect_voters(
         &mut self,
         cx: &EnsembleApi<'_>,

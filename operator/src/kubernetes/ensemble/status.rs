@@ -22,8 +22,9 @@ use crate::membership::ServerId;
 use crate::status::{Now, blocked, worth_writing};
 use crate::wanted::cluster::Cluster;
 
-/// Writes a status if it is worth writing, and returns the updated object. The write is compare-and-set: if anyone else
-/// has changed the object it fails, and the next pass sees the change first.
+/// Writes a status if it is worth writing, and returns the updated object. The write is
+/// compare-and-set: if anyone else has changed the object it fails, and the next pass sees the
+/// change first.
 pub(crate) async fn write_status<M>(
     ctx: &Context<M>,
     ensemble: &Arc<ZooKeeperEnsemble>,
@@ -76,7 +77,8 @@ pub(crate) async fn patch_status<M>(
     Ok(written)
 }
 
-/// The status of an ensemble that cannot be observed. It records the manifest in force, if no status has yet.
+/// The status of an ensemble that cannot be observed. It records the manifest in force, if no
+/// status has yet.
 pub(crate) fn unobserved(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -108,8 +110,8 @@ pub(crate) fn accepted(ensemble: &ZooKeeperEnsemble) -> Result<Option<Cluster>, 
         name: ensemble.name_any(),
         namespace: ensemble.namespace().unwrap_or_default(),
         generation: ensemble.metadata.generation,
-        // A user who asks for a pause works on the ensemble by hand, so the pause counts even if the rest of the
-        // manifest is invalid.
+        // A user who asks for a pause works on the ensemble by hand, so the pause counts even if
+        // the rest of the manifest is invalid.
         paused: before.paused || ensemble.spec.update_policy.pause,
         ..before
     }))

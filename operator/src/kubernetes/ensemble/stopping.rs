@@ -16,8 +16,9 @@ use crate::observed::Observed;
 use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
 
-/// Checks that no pod was deleted since it was observed. Until this step an older budget was in force,
-/// which may have let a drain evict two members. They still serve for a moment, so the leader would accept the change.
+/// Checks that no pod was deleted since it was observed. Until this step an older budget was in
+/// force, which may have let a drain evict two members. They still serve for a moment, so the
+/// leader would accept the change.
 pub(crate) async fn check_all_stay(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
     let what = format!("listing the pods of {}", cx.cluster.name);
     let live: Vec<Pod> = cx.list("pods").await?;
@@ -39,8 +40,8 @@ pub(crate) async fn delete(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), Bac
     }
 }
 
-/// Ends a pod; one that the budget counts is evicted. If a drain evicts another voter at the same moment, the budget
-/// allows only one of the two.
+/// Ends a pod; one that the budget counts is evicted. If a drain evicts another voter at the same
+/// moment, the budget allows only one of the two.
 pub(super) async fn end(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
@@ -105,9 +106,10 @@ pub(crate) async fn retire(
     }
 }
 
-/// True if the budget would still let a drain evict another voter while this one restarts. The budget counts ready
-/// pods, whatever the members say. If one is already away, lacks its vote or cannot write, or if only two are left, it
-/// allows no further eviction; then our restart, which was found to be safe, does not need its permission.
+/// True if the budget would still let a drain evict another voter while this one restarts. The
+/// budget counts ready pods, whatever the members say. If one is already away, lacks its vote or
+/// cannot write, or if only two are left, it allows no further eviction; then our restart, which
+/// was found to be safe, does not need its permission.
 fn a_drain_may_take_another(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
     let counts = |id: ServerId| {
         let member = observed.members.get(&id);

@@ -1,4 +1,5 @@
-//! The updates outside the plan. They stop no member, so each pass runs them all after its step, and an error holds up no other.
+//! The updates outside the plan. They stop no member, so each pass runs them all after its step,
+//! and an error holds up no other.
 
 use futures::future::LocalBoxFuture;
 

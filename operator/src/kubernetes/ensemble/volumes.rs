@@ -24,8 +24,8 @@ pub(crate) struct Volumes {
 }
 
 impl Volumes {
-    /// Reads the volumes of pods that find no node. Which nodes can reach them decides whether their data is written
-    /// off.
+    /// Reads the volumes of pods that find no node. Which nodes can reach them decides whether
+    /// their data is written off.
     pub(crate) async fn read(&mut self, cx: &EnsembleApi<'_>) -> Vec<Arc<PersistentVolume>> {
         let pods = cx.seen.pods.iter();
         let volumes =
@@ -53,6 +53,6 @@ impl Volumes {
     }
 }
 
-/// How long the result of reading a volume is cached. A missing permission may be granted, and a volume may be created
-/// again under its name for another node.
+/// How long the result of reading a volume is cached. A missing permission may be granted, and a
+/// volume may be created again under its name for another node.
 const VOLUME_AGE_MAX: Duration = Duration::from_secs(60);

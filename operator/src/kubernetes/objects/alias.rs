@@ -20,7 +20,8 @@ pub(crate) fn name(ensemble: &str, service: &str) -> String {
     format!("{ensemble}.alias.{service}")
 }
 
-/// The aliases' names for the members' certificates. Any voter may come to have any of the host names.
+/// The aliases' names for the members' certificates. Any voter may come to have any of the host
+/// names.
 pub(crate) fn certified_names(cluster: &Cluster, domain: &str) -> Vec<String> {
     let mut all = Vec::new();
     for Alias { service, hosts, .. } in &cluster.aliases {
@@ -45,11 +46,13 @@ pub(crate) fn service(metadata: ObjectMeta, alias: &Alias) -> Service {
     }
 }
 
-/// The endpoints, with all addresses of the members' pods. A host name must resolve before its server is ready.
+/// The endpoints, with all addresses of the members' pods. A host name must resolve before its
+/// server is ready.
 ///
-/// The addresses of a headless Service go straight to clients, which keep them. So a member that has one of these `services` is
-/// listed with the address of that. While servers call each other by these names, they need the pods' own addresses. A seat's
-/// name then leads to the Service of all members when it has no pod, or is withdrawn: there, only clients get through.
+/// The addresses of a headless Service go straight to clients, which keep them. So a member that
+/// has one of these `services` is listed with the address of that. While servers call each other by
+/// these names, they need the pods' own addresses. A seat's name then leads to the Service of all
+/// members when it has no pod, or is withdrawn: there, only clients get through.
 pub(crate) fn endpoints<'a>(
     cluster: &Cluster,
     observed: &Observed,
@@ -131,7 +134,8 @@ pub(crate) fn readiness(is_ready: bool) -> Option<EndpointConditions> {
     })
 }
 
-/// The EndpointSlice for the Service's first IP family. The error says why the Service does not fit.
+/// The EndpointSlice for the Service's first IP family. The error says why the Service does not
+/// fit.
 pub(crate) fn slice(
     mut metadata: ObjectMeta,
     alias: &Alias,
@@ -182,7 +186,8 @@ pub(crate) fn is_headless(service: &ServiceSpec) -> bool {
     service.cluster_ip.as_deref() == Some("None")
 }
 
-/// Leads a port to that of the members' clients, if it is meant for them. Ports are matched by their names.
+/// Leads a port to that of the members' clients, if it is meant for them. Ports are matched by
+/// their names.
 fn client_port(port: &ServicePort) -> Option<EndpointPort> {
     is_client_port(port).then(|| EndpointPort {
         name: port.name.clone(),

@@ -1,4 +1,5 @@
-//! The Certificates that ask cert-manager to issue. cert-manager defines that kind, so a cluster may lack it.
+//! The Certificates that ask cert-manager to issue. cert-manager defines that kind, so a cluster
+//! may lack it.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -17,9 +17,9 @@ use crate::wanted::cluster::Cluster;
 
 /// The claims of a member: its data first, then its log if that has its own volume.
 ///
-/// Create them, never apply them, because a claim that already exists may be someone else's. The claim of the data is
-/// created first and deleted last; a member without it has no volume. With `storage.ephemeral` it has no spec, and stands for a
-/// ConfigMap.
+/// Create them, never apply them, because a claim that already exists may be someone else's. The
+/// claim of the data is created first and deleted last; a member without it has no volume. With
+/// `storage.ephemeral` it has no spec, and stands for a ConfigMap.
 pub fn claims(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -42,7 +42,8 @@ pub fn claims(
         all.extend(founder.then(|| (names::FOUNDER.into(), "true".into())));
         all
     };
-    // The ensemble only owns data that is deleted with it. Everything else outlives it without needing a finalizer.
+    // The ensemble only owns data that is deleted with it. Everything else outlives it without
+    // needing a finalizer.
     let owner = ensemble.controller_owner_ref(&());
     let owner = owner.filter(|_| storage.ephemeral || goes_with_ensemble(ensemble, cluster, role));
     let owner = owner.map(|owner| vec![owner]);
@@ -106,7 +107,8 @@ pub(crate) fn parse_order(text: &str) -> Option<(Quantity, Option<&str>)> {
 
 const DEFAULT_CLASS: &str = "the default class";
 
-/// All annotations that a claim should have. Those that others have set stay, and so do their options for Argo CD.
+/// All annotations that a claim should have. Those that others have set stay, and so do their
+/// options for Argo CD.
 pub(crate) fn annotated(
     claim: &PersistentVolumeClaim,
     storage: &StorageSpec,
@@ -135,8 +137,8 @@ pub(crate) fn annotated(
     all
 }
 
-/// True if the data of a role is deleted with the ensemble. If the manifest is invalid, both it and the previous one
-/// must say so: the ensemble may be deleted before anyone corrects the manifest.
+/// True if the data of a role is deleted with the ensemble. If the manifest is invalid, both it and
+/// the previous one must say so: the ensemble may be deleted before anyone corrects the manifest.
 pub(crate) fn goes_with_ensemble(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,

@@ -1,4 +1,5 @@
-//! `spec.labels` and `spec.annotations`. Each object notes those that it was given, so that they can be changed and taken away.
+//! `spec.labels` and `spec.annotations`. Each object notes those that it was given, so that they
+//! can be changed and taken away.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,8 @@ use crate::wanted::cluster::Cluster;
 
 type Texts = BTreeMap<String, String>;
 
-/// An object with the common labels and annotations. A value from another source stays: a narrower field, or somebody else.
+/// An object with the common labels and annotations. A value from another source stays: a narrower
+/// field, or somebody else.
 pub(crate) fn labelled<K: Resource + Clone>(object: &K, cluster: &Cluster) -> K {
     let mut object = object.clone();
     update(object.meta_mut(), cluster);

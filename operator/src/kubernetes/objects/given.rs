@@ -1,5 +1,6 @@
-//! The labels, annotations and tolerations that the manifest gives to the members' pods. They are updated on running pods, so no
-//! member restarts for them. The exception is a toleration that is taken away, which Kubernetes does not allow.
+//! The labels, annotations and tolerations that the manifest gives to the members' pods. They are
+//! updated on running pods, so no member restarts for them. The exception is a toleration that is
+//! taken away, which Kubernetes does not allow.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +16,8 @@ use crate::wanted::cluster::{Cluster, tolerates_less};
 
 type Texts = BTreeMap<String, String>;
 
-/// The labels, annotations and tolerations for the pods of a role. Each pod also records them in an annotation, to tell them
-/// from those that others have added.
+/// The labels, annotations and tolerations for the pods of a role. Each pod also records them in an
+/// annotation, to tell them from those that others have added.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Given {
     pub(crate) labels: Texts,
@@ -30,8 +31,9 @@ impl Given {
         let pod = &cluster.role(role).pod;
         let mut annotations = cluster.annotations.clone();
         annotations.extend(pod.annotations.clone());
-        // Budgets protect the quorum. Without this annotation the cluster autoscaler would never remove a node with a
-        // member on it. But a single voter has no budget, and one without a volume would lose its data.
+        // Budgets protect the quorum. Without this annotation the cluster autoscaler would never
+        // remove a node with a member on it. But a single voter has no budget, and one without a
+        // volume would lose its data.
         let voters = &cluster.voters;
         if role == Role::Observer || voters.replicas > 1 && !voters.storage.ephemeral {
             let evictable = annotations.entry(SAFE_TO_EVICT.into());
@@ -70,15 +72,16 @@ impl Given {
         serde_json::to_string(self).expect("metadata is plain data")
     }
 
-    /// The merge patch that brings a pod up to date, including labels of the operator's own that it has lost. `None` if
-    /// nothing is missing.
+    /// The merge patch that brings a pod up to date, including labels of the operator's own that it
+    /// has lost. `None` if nothing is missing.
     pub(crate) fn patch(&self, pod: &Pod, own: &Texts) -> Option<Value> {
         let noted = Self::noted_on(pod);
         let mut given = Self {
             tolerations: noted.tolerations.clone(),
             ..self.clone()
         };
-        // A pod that must be replaced gets no new ones. They may be a mistake, and it could not get rid of them either.
+        // A pod that must be replaced gets no new ones. They may be a mistake, and it could not get
+        // rid of them either.
         if !self.needs_new_pod(pod) {
             add_missing(&mut given.tolerations, &self.tolerations);
         }
@@ -97,8 +100,8 @@ impl Given {
         metadata["annotations"][names::GIVEN] = given.text().into();
         let mut patch = json!({ "metadata": metadata });
         if tolerates_more {
-            // The first one that matches a taint counts. So new ones come after those given before, which a pod may need to stay
-            // on its node, but before the defaults of Kubernetes.
+            // The first one that matches a taint counts. So new ones come after those given before,
+            // which a pod may need to stay on its node, but before the defaults of Kubernetes.
             let has = pod.spec.as_ref().and_then(|it| it.tolerations.as_deref());
             add_missing(&mut given.tolerations, has.unwrap_or_default());
             patch["spec"]["tolerations"] = json!(given.tolerations);

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-/// The merge patch from one object to another. It names only what differs, so fields written by a newer operator are
-/// preserved. Lists are replaced as a whole; they only hold observations, which are never acted on without observing
-/// again.
+/// The merge patch from one object to another. It names only what differs, so fields written by a
+/// newer operator are preserved. Lists are replaced as a whole; they only hold observations, which
+/// are never acted on without observing again.
 pub(crate) fn difference(before: &Value, after: Value) -> Value {
     let (Value::Object(old), Value::Object(new)) = (before, &after) else {
         return after;

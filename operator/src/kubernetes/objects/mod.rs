@@ -1,5 +1,5 @@
-//! The objects that an ensemble has beside its members: Services, budgets, a network policy and configuration. They are
-//! applied on every pass, and no change of them restarts a member.
+//! The objects that an ensemble has beside its members: Services, budgets, a network policy and
+//! configuration. They are applied on every pass, and no change of them restarts a member.
 
 /// Makes a struct with `metadata` stand for version 1 of a kind that another project defines.
 macro_rules! foreign_resource {
@@ -125,7 +125,8 @@ impl Object {
     }
 }
 
-/// The objects that should exist. The headless Service comes first, since members find each other through it.
+/// The objects that should exist. The headless Service comes first, since members find each other
+/// through it.
 pub fn shared(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -183,8 +184,9 @@ pub fn absent(
     all.into_iter().filter(|it| !is_there(it)).collect()
 }
 
-/// The ConfigMap with a member's `zoo.cfg`. Apply it before creating the pod, and whenever it differs. Once a
-/// member has run it keeps the membership itself, and only takes the rest from here.
+/// The ConfigMap with a member's `zoo.cfg`. Apply it before creating the pod, and whenever it
+/// differs. Once a member has run it keeps the membership itself, and only takes the rest from
+/// here.
 pub fn member_config(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -201,8 +203,9 @@ pub fn member_config(
         address: settings.address(cluster, id),
     });
     take_over::use_old_names(cluster, settings, &mut membership);
-    // A future voter gets the file of a voter, although it is still an observer in the membership. Once it can vote it
-    // must start from the membership that it keeps itself, even if this file is never rewritten.
+    // A future voter gets the file of a voter, although it is still an observer in the membership.
+    // Once it can vote it must start from the membership that it keeps itself, even if this file is
+    // never rewritten.
     let member = observed.members.get(&id);
     let meant = member.map_or(Role::Observer, |member| member.role);
     if meant == Role::Observer {
@@ -260,8 +263,8 @@ pub fn member_config(
     }
 }
 
-/// True if voters without volumes may begin an empty history when all have lost their pods. Not while a voter is being added:
-/// it may have been promoted unseen, and hold the old history.
+/// True if voters without volumes may begin an empty history when all have lost their pods. Not
+/// while a voter is being added: it may have been promoted unseen, and hold the old history.
 fn may_begin_again(cluster: &Cluster, observed: &Observed) -> bool {
     let votes = |id| observed.known().and_then(|it| it.role(id)) == Some(Role::Voter);
     cluster.voters.storage.ephemeral && observed.with_role(Role::Voter).all(votes)
@@ -286,27 +289,31 @@ impl Scope<'_> {
         }
     }
 
-    /// The PodDisruptionBudgets. The voters' budget is an absolute number of voters that must stay, because Kubernetes
-    /// would compute anything else from the `scale` of the ensemble, which is the number of observers. Its selector
-    /// names the voters that it counts, so no other pod affects the result.
+    /// The PodDisruptionBudgets. The voters' budget is an absolute number of voters that must stay,
+    /// because Kubernetes would compute anything else from the `scale` of the ensemble, which is
+    /// the number of observers. Its selector names the voters that it counts, so no other pod
+    /// affects the result.
     fn budgets(&self, observed: &Observed) -> impl Iterator<Item = PodDisruptionBudget> {
         let enabled = self.ensemble.spec.pod_disruption_budget.enabled;
-        // A future voter that has caught up may be promoted before the next pass, so it counts already. If the leader
-        // does not answer or has proposed a change, any of them may be a voter by now.
+        // A future voter that has caught up may be promoted before the next pass, so it counts
+        // already. If the leader does not answer or has proposed a change, any of them may be a
+        // voter by now.
         let is_unsure = observed.committed.is_none() || observed.is_reconfiguring();
         let future = observed.with_role(Role::Voter);
         let future = future.filter(|id| is_unsure || observed.healthy(*id));
         let known = observed.known().into_iter().flat_map(Membership::voters);
         let voters: BTreeSet<ServerId> = known.chain(future).collect();
         let name = &self.cluster.name;
-        // A voter may take part in the quorum even if its probe says that it does not serve. So once there is a
-        // history, an unready voter may only be evicted if the budget is otherwise met.
+        // A voter may take part in the quorum even if its probe says that it does not serve. So
+        // once there is a history, an unready voter may only be evicted if the budget is otherwise
+        // met.
         let unready = match observed.was_led() {
             true => "IfHealthyBudget",
             false => "AlwaysAllow",
         };
         let of_voters = (enabled && voters.len() > 1).then(|| {
-            // The pod of a voter that lacks its vote or cannot write is ready, but no quorum can rely on it.
+            // The pod of a voter that lacks its vote or cannot write is ready, but no quorum can
+            // rely on it.
             let blocked = |id: ServerId| {
                 let member = observed.members.get(&id);
                 member.is_some_and(|member| member.is_ready_but_blocked())
@@ -346,7 +353,8 @@ impl Scope<'_> {
         }
     }
 
-    /// The shipper's PodMonitor, and the policy that opens its port even in a namespace that denies all by default.
+    /// The shipper's PodMonitor, and the policy that opens its port even in a namespace that denies
+    /// all by default.
     fn for_shipper(&self) -> impl Iterator<Item = Object> {
         let name = &self.cluster.name;
         let metadata = self.metadata(names::for_shipper(name));
@@ -418,8 +426,8 @@ impl Scope<'_> {
     }
 }
 
-/// The operator's pods, which query the members. Only those in the operator's namespace: elsewhere anyone could use the
-/// same labels.
+/// The operator's pods, which query the members. Only those in the operator's namespace: elsewhere
+/// anyone could use the same labels.
 fn operator_pods(settings: &Settings) -> NetworkPolicyPeer {
     let labels = BTreeMap::from([("app.kubernetes.io/name".into(), names::FIELD_MANAGER.into())]);
     let namespace = settings.namespace.iter();

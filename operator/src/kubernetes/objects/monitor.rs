@@ -1,4 +1,5 @@
-//! An ensemble's own PodMonitor. The Prometheus operator defines that kind, so a cluster may lack it.
+//! An ensemble's own PodMonitor. The Prometheus operator defines that kind, so a cluster may lack
+//! it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,8 @@ pub struct PodMonitor {
 }
 
 impl PodMonitor {
-    /// Its series get the same labels as those of the chart's PodMonitor, because the rules need them.
+    /// Its series get the same labels as those of the chart's PodMonitor, because the rules need
+    /// them.
     pub(super) fn new(mut metadata: ObjectMeta, ensemble: &str, own: &PodMonitorSettings) -> Self {
         let mut labels = own.labels.clone();
         labels.extend(names::labels(ensemble));

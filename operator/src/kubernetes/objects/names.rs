@@ -1,5 +1,6 @@
-//! Names, labels, annotations and selectors. Member 1 of `demo` has the pod `demo-1`, the claim `data-demo-1` and the
-//! configuration `demo-1.zoo.cfg`. The names of two ensembles never collide, not even those of `zk` and `zk-1`.
+//! Names, labels, annotations and selectors. Member 1 of `demo` has the pod `demo-1`, the claim
+//! `data-demo-1` and the configuration `demo-1.zoo.cfg`. The names of two ensembles never collide,
+//! not even those of `zk` and `zk-1`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -30,42 +31,49 @@ pub(crate) const TASK_CONTAINER: &str = "zke";
 pub(crate) const BACKUP_OF: &str = "zookeeper.ensemble.dev/backup-of";
 /// Label: name of the ensemble.
 pub const ENSEMBLE: &str = "zookeeper.ensemble.dev/ensemble";
-/// Label of claims: UID of the ensemble that created them, so that no ensemble ever uses foreign data.
+/// Label of claims: UID of the ensemble that created them, so that no ensemble ever uses foreign
+/// data.
 pub const ENSEMBLE_UID: &str = "zookeeper.ensemble.dev/ensemble-uid";
 /// Label of pods and claims: the role that the member should have.
 pub const ROLE: &str = "zookeeper.ensemble.dev/role";
 /// Label of pods and claims: the server id.
 pub const ID: &str = "zookeeper.ensemble.dev/id";
-/// Label of pods: the ensemble has a PodMonitor of its own, so the chart's must not scrape them again.
+/// Label of pods: the ensemble has a PodMonitor of its own, so the chart's must not scrape them
+/// again.
 pub const OWN_MONITOR: &str = "zookeeper.ensemble.dev/own-monitor";
-/// Label of pods, once the operator has taken one out of the Services: `false` while that lasts, `true` on the others.
+/// Label of pods, once the operator has taken one out of the Services: `false` while that lasts,
+/// `true` on the others.
 pub(crate) const STAYS: &str = "zookeeper.ensemble.dev/stays";
 /// Annotation of claims: the member was created together with the ensemble.
 pub const FOUNDER: &str = "zookeeper.ensemble.dev/founder";
-/// Annotation of claims: the member has never had a volume. Written when the claim is created, if no other founder has run
-/// by then, and removed once the volume exists.
+/// Annotation of claims: the member has never had a volume. Written when the claim is created, if
+/// no other founder has run by then, and removed once the volume exists.
 pub const UNPROVISIONED: &str = "zookeeper.ensemble.dev/unborn";
 /// Annotation of claims: the member may have run. Written before its first pod.
 pub const STARTED: &str = "zookeeper.ensemble.dev/started";
-/// Annotation of claims: identifies the claim, so that a copy can be recognised. Written with [`STARTED`].
+/// Annotation of claims: identifies the claim, so that a copy can be recognised. Written with
+/// [`STARTED`].
 pub const HOME: &str = "zookeeper.ensemble.dev/home";
-/// Annotation of claims: whether the member has a separate volume for its log. Written with [`STARTED`].
+/// Annotation of claims: whether the member has a separate volume for its log. Written with
+/// [`STARTED`].
 pub const HAS_LOG: &str = "zookeeper.ensemble.dev/has-log";
-/// Annotation of claims: the member has had a vote. So the claims alone tell who the voters are, and that there is a
-/// history.
+/// Annotation of claims: the member has had a vote. So the claims alone tell who the voters are,
+/// and that there is a history.
 pub const VOTED: &str = "zookeeper.ensemble.dev/voted";
 /// Annotation of claims: the VolumeAttributesClass that the manifest asked for. A cluster without
 /// that feature drops it from the claim's spec.
 pub const ATTRIBUTES: &str = "zookeeper.ensemble.dev/attributes-class";
 /// Annotation of claims: why the member does not come back; see [`retired_value`].
 pub const RETIRED: &str = "zookeeper.ensemble.dev/retired";
-/// Annotation of claims: the size and class that the manifest asked for. The cluster may fill in or change either in the claim itself.
+/// Annotation of claims: the size and class that the manifest asked for. The cluster may fill in or
+/// change either in the claim itself.
 pub const ORDERED: &str = "zookeeper.ensemble.dev/ordered";
 /// Annotation of claims: like [`ORDERED`], but of the last manifest that the volume has fitted.
 pub const FITTED: &str = "zookeeper.ensemble.dev/fitted";
 /// Annotation of pods: its requests are the operator's default, so it may do without them.
 pub const DEFAULT_REQUESTS: &str = "zookeeper.ensemble.dev/default-requests";
-/// Annotations that keep Argo CD from deleting an object without an owner. It may take the object for its own, by the label with the instance.
+/// Annotations that keep Argo CD from deleting an object without an owner. It may take the object
+/// for its own, by the label with the instance.
 pub const NOT_ARGOS: [(&str, &str); 2] = [
     ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
     (
@@ -77,23 +85,30 @@ pub const NOT_ARGOS: [(&str, &str); 2] = [
 pub const TEMPLATE_HASH: &str = "zookeeper.ensemble.dev/template-hash";
 /// Annotation of pods: the part of that hash that depends on the manifest alone.
 pub const MANIFEST_HASH: &str = "zookeeper.ensemble.dev/manifest-hash";
-/// Annotation of a member's pod and ConfigMap: that hash without CPU and memory. A pod that cannot be resized loses it.
+/// Annotation of a member's pod and ConfigMap: that hash without CPU and memory. A pod that cannot
+/// be resized loses it.
 pub(crate) const SHAPE_HASH: &str = "zookeeper.ensemble.dev/shape-hash";
 /// Annotation of pods: when the operator has resized it in place. Before 0.4.0 the value is `true`.
 pub(crate) const RESIZED: &str = "zookeeper.ensemble.dev/resized";
-/// Annotation of pods with the last template that worked: hash of the template that they were spared.
+/// Annotation of pods with the last template that worked: hash of the template that they were
+/// spared.
 pub(crate) const SPARED: &str = "zookeeper.ensemble.dev/spared";
 /// Annotation of pods: when [`STAYS`] became `false`.
 pub(crate) const WITHDRAWN_AT: &str = "zookeeper.ensemble.dev/withdrawn-at";
-/// Annotation of pods: changes together with their log level or passwords, so that the kubelet looks at their files.
+/// Annotation of pods: changes together with their log level or passwords, so that the kubelet
+/// looks at their files.
 pub(crate) const CONFIG_VERSION: &str = "zookeeper.ensemble.dev/config-version";
-/// Annotation of pods: the labels and annotations that the manifest gave it, as JSON. Of claims: the keys of such annotations.
+/// Annotation of pods: the labels and annotations that the manifest gave it, as JSON. Of claims:
+/// the keys of such annotations.
 pub const GIVEN: &str = "zookeeper.ensemble.dev/given";
-/// Annotation of pods: hash of everything that the pod was created with, including what does not justify a restart.
+/// Annotation of pods: hash of everything that the pod was created with, including what does not
+/// justify a restart.
 pub const POD_HASH: &str = "zookeeper.ensemble.dev/pod-hash";
-/// Annotation of the shipper and the seed: the versions of the objects that their variables come from.
+/// Annotation of the shipper and the seed: the versions of the objects that their variables come
+/// from.
 pub(crate) const KEY_VERSIONS: &str = "zookeeper.ensemble.dev/key-versions";
-/// Annotation of a member's pod and ConfigMap: the stage of TLS that it was made for, as JSON. Missing without TLS.
+/// Annotation of a member's pod and ConfigMap: the stage of TLS that it was made for, as JSON.
+/// Missing without TLS.
 pub const TLS_STAGE: &str = "zookeeper.ensemble.dev/tls-stage";
 /// Annotation of pods: changes together with their certificates, so that the kubelet looks at them.
 pub const CERTIFICATES: &str = "zookeeper.ensemble.dev/certificates";
@@ -112,7 +127,8 @@ pub fn member(ensemble: &str, id: impl Display) -> String {
     format!("{ensemble}-{id}")
 }
 
-/// ConfigMap of a member. Ensembles have no dot in their names, so it never collides with the ConfigMap of an ensemble.
+/// ConfigMap of a member. Ensembles have no dot in their names, so it never collides with the
+/// ConfigMap of an ensemble.
 pub fn member_config(ensemble: &str, id: ServerId) -> String {
     format!("{ensemble}-{id}.zoo.cfg")
 }
@@ -163,7 +179,8 @@ pub fn sites_service(ensemble: &str) -> String {
     format!("{ensemble}-sites")
 }
 
-/// A host name that every certificate of a member has, whatever the cluster's domain was when it was issued.
+/// A host name that every certificate of a member has, whatever the cluster's domain was when it
+/// was issued.
 pub(crate) fn certified_host(ensemble: &str, namespace: &str) -> String {
     format!("{}.{namespace}.svc", client_service(ensemble))
 }
@@ -278,7 +295,8 @@ pub fn labels(ensemble: &str) -> BTreeMap<String, String> {
     pairs.map(|(key, value)| (key.into(), value.into())).into()
 }
 
-/// The labels of the [`SHIPPER`] or the [`SEED`]. They lack the second one of the members' [`selector`].
+/// The labels of the [`SHIPPER`] or the [`SEED`]. They lack the second one of the members'
+/// [`selector`].
 pub(crate) fn task_labels(ensemble: &str, task: &str) -> BTreeMap<String, String> {
     BTreeMap::from([
         (NAME.into(), format!("zookeeper-{task}")),
@@ -307,8 +325,8 @@ pub fn member_labels(ensemble: &str, id: ServerId, role: Role) -> BTreeMap<Strin
     labels
 }
 
-/// Selects the pods of an ensemble, of one role or of both. The second label excludes clients, which may carry the
-/// ensemble's name too.
+/// Selects the pods of an ensemble, of one role or of both. The second label excludes clients,
+/// which may carry the ensemble's name too.
 pub fn selector(ensemble: &str, role: Option<Role>) -> BTreeMap<String, String> {
     let pairs = [(ENSEMBLE, ensemble), (MANAGED_BY, FIELD_MANAGER)];
     let mut labels = BTreeMap::from(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())));
@@ -337,8 +355,9 @@ pub fn members_selector(ensemble: &str, ids: &BTreeSet<ServerId>) -> LabelSelect
     }
 }
 
-/// Selects everything that has the ensemble's name as a label, for lists. Names then tell to which member an object
-/// belongs, because other tools may change any other label, and a member whose claim is not found would be written off.
+/// Selects everything that has the ensemble's name as a label, for lists. Names then tell to which
+/// member an object belongs, because other tools may change any other label, and a member whose
+/// claim is not found would be written off.
 pub fn named(ensemble: &str) -> String {
     format!("{ENSEMBLE}={ensemble}")
 }

@@ -1,4 +1,5 @@
-//! A member's pod: safe defaults, then the settings of the manifest, then what identifies the member.
+//! A member's pod: safe defaults, then the settings of the manifest, then what identifies the
+//! member.
 
 use k8s_openapi::DeepMerge;
 use k8s_openapi::api::core::v1::{
@@ -24,7 +25,8 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, hash_of};
 use crate::wanted::tls::Tls;
 
-/// The pod of a member. Create it instead of applying it: its fixed name prevents a second one from running.
+/// The pod of a member. Create it instead of applying it: its fixed name prevents a second one from
+/// running.
 pub fn pod(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -69,7 +71,8 @@ pub fn pod(
     let hash = hash_of(&pod);
     let annotations = pod.metadata.annotations.get_or_insert_default();
     annotations.insert(names::POD_HASH.into(), hash);
-    // These come after the hash: a pod that gets a toleration later is as good as one that was made with it.
+    // These come after the hash: a pod that gets a toleration later is as good as one that was made
+    // with it.
     annotations.insert(names::GIVEN.into(), given.text());
     // A webhook may put a sidecar first, which `kubectl logs` would then show.
     annotations
@@ -81,9 +84,10 @@ pub fn pod(
     pod
 }
 
-/// How long a server serves on after its pod was deleted: 4 s until its probe has failed, and 2 s until all nodes know. A member's
-/// own Service has no other endpoint, so it would lead to a terminating pod for as long as that is ready. Most of the grace period
-/// is left for the clients and the handover.
+/// How long a server serves on after its pod was deleted: 4 s until its probe has failed, and 2 s
+/// until all nodes know. A member's own Service has no other endpoint, so it would lead to a
+/// terminating pod for as long as that is ready. Most of the grace period is left for the clients
+/// and the handover.
 pub(super) fn shutdown_delay_ms(cluster: &Cluster, role: Role) -> i64 {
     let overrides = cluster.role(role).overrides.iter().flat_map(|it| &it.spec);
     let mut own = overrides.filter_map(|it| it.termination_grace_period_seconds);
@@ -232,7 +236,8 @@ fn volumes(cluster: &Cluster, id: ServerId, role: Role) -> Vec<Volume> {
     volumes
 }
 
-/// The trusted CAs and the member's own key. The keys of the others are in the same Secret, but are not mounted.
+/// The trusted CAs and the member's own key. The keys of the others are in the same Secret, but are
+/// not mounted.
 fn certificates(ensemble: &str, id: ServerId) -> Volume {
     let item = |key: String, path: &str| KeyToPath {
         key,
@@ -306,8 +311,8 @@ fn pod_security(settings: &Settings, own: Option<&PodSecurityContext>) -> PodSec
     context
 }
 
-/// The members of a role prefer separate nodes, but may share one. If observers counted, too, a new voter might avoid
-/// them and settle beside another voter.
+/// The members of a role prefer separate nodes, but may share one. If observers counted, too, a new
+/// voter might avoid them and settle beside another voter.
 fn apart(ensemble: &str, role: Role) -> Affinity {
     let term = PodAffinityTerm {
         label_selector: Some(names::label_selector(ensemble, Some(role))),
@@ -362,8 +367,8 @@ pub(crate) const LOG: &str = "/log";
 pub(super) const TLS: &str = "/etc/zookeeper-tls";
 /// The file in it with the member's key and chain.
 pub(super) const KEY_STORE: &str = "keystore.pem";
-/// Folder with the superuser's digest and the session secret. Only members with TLS have it: older servers cannot read such files,
-/// and older pods would have to restart for it.
+/// Folder with the superuser's digest and the session secret. Only members with TLS have it: older
+/// servers cannot read such files, and older pods would have to restart for it.
 pub(super) const SECRETS: &str = "/etc/zookeeper-secrets";
 const SECRETS_VOLUME: &str = "zookeeper-secrets";
 const TLS_VOLUME: &str = "zookeeper-tls";

@@ -7,8 +7,8 @@ use super::names;
 use crate::kubernetes::Settings;
 use crate::wanted::cluster::RoleSpec;
 
-/// It must fail within the server's delay at a shutdown. Some kubelets and runtimes stop exec probes in a terminating pod, so it
-/// uses HTTP where that is known to work.
+/// It must fail within the server's delay at a shutdown. Some kubelets and runtimes stop exec
+/// probes in a terminating pod, so it uses HTTP where that is known to work.
 pub(super) fn readiness(spec: &RoleSpec, image: &str, settings: &Settings) -> Probe {
     let by_exec = probe("ready", 2, 2);
     // A probe can have only one action, and overrides are merged over it.
@@ -39,8 +39,8 @@ pub(super) fn readiness(spec: &RoleSpec, image: &str, settings: &Settings) -> Pr
     }
 }
 
-/// True if an image is of 0.4.0 or later: by the version in its tag, or else because it has the tag of the operator's own release.
-/// With a wrong guess no pod would become ready.
+/// True if an image is of 0.4.0 or later: by the version in its tag, or else because it has the tag
+/// of the operator's own release. With a wrong guess no pod would become ready.
 fn answers_ready(image: &str, released: &str) -> bool {
     let Some(own) = tag(image) else {
         return false;

@@ -1,4 +1,5 @@
-//! The record of a member without a volume: a ConfigMap with the labels and annotations that its claim would have.
+//! The record of a member without a volume: a ConfigMap with the labels and annotations that its
+//! claim would have.
 //!
 //! The rest of the operator sees it as a claim without a spec. Only the requests for it differ.
 

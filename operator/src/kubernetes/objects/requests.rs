@@ -1,6 +1,7 @@
 //! The default requests of a member. Without any, the kubelet would evict it first.
 //!
-//! They never keep a member from running: no pod is restarted for them, and one that is refused or finds no room does without.
+//! They never keep a member from running: no pod is restarted for them, and one that is refused or
+//! finds no room does without.
 
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;

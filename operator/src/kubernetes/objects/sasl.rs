@@ -8,7 +8,8 @@ use crate::crd::sasl::SaslSpec;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::sasl::{FOLDER, KRB5_CONF};
 
-/// The Secret that members mount. Each mechanism has its own, since an old pod cannot start with the files of the other.
+/// The Secret that members mount. Each mechanism has its own, since an old pod cannot start with
+/// the files of the other.
 pub(crate) fn secret_name(ensemble: &str, sasl: &SaslSpec) -> String {
     match sasl.kerberos_principal {
         Some(_) => format!("{ensemble}.sasl-kerberos"),

@@ -1,7 +1,7 @@
 //! The Services of an ensemble, and the ConfigMap with their addresses.
 //!
-//! The address of a pod that is gone answers nothing, and most clients wait there for a whole session timeout. So clients get
-//! only addresses of Services, and those are never deleted:
+//! The address of a pod that is gone answers nothing, and most clients wait there for a whole
+//! session timeout. So clients get only addresses of Services, and those are never deleted:
 //!
 //! | Service | leads to | otherwise |
 //! |---|---|---|
@@ -9,7 +9,8 @@
 //! | `NAME-observers` | the observers | leads to all members while the last observers leave, and if none is wanted |
 //! | `NAME-client` | all members | |
 //!
-//! `NAME-sites` leads to the voters. It goes with the last site, because its load balancer costs money.
+//! `NAME-sites` leads to the voters. It goes with the last site, because its load balancer costs
+//! money.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,8 @@ impl Scope<'_> {
         let (name, own) = (&self.cluster.name, &self.ensemble.spec.services);
         let select = |role: Option<Role>, id: Option<ServerId>| {
             let mut selector = names::selector(name, role);
-            // On EKS, an egress policy admits a Service only if it selects by the labels that the policy names.
+            // On EKS, an egress policy admits a Service only if it selects by the labels that the
+            // policy names.
             selector.extend(names::labels(name));
             selector.extend(id.map(|id| (names::ID.into(), id.to_string())));
             if observed.services.are_selective {
@@ -63,8 +65,8 @@ impl Scope<'_> {
         all
     }
 
-    /// The Service that gives every member its host name. It includes members that are not ready, since they must find
-    /// each other to elect a leader.
+    /// The Service that gives every member its host name. It includes members that are not ready,
+    /// since they must find each other to elect a leader.
     fn headless(&self) -> Service {
         Service {
             metadata: self.metadata(names::headless_service(&self.cluster.name)),
@@ -103,7 +105,8 @@ impl Scope<'_> {
         port.node_port = own
             .node_port
             .filter(|_| own.type_ != ServiceKind::ClusterIP);
-        // With a value that it does not know, Istio waits for the client's bytes to guess the protocol.
+        // With a value that it does not know, Istio waits for the client's bytes to guess the
+        // protocol.
         port.app_protocol = Some("tcp".into());
         Service {
             metadata,
@@ -138,7 +141,8 @@ impl Scope<'_> {
             ),
             ("service", None),
         ];
-        // An application may start before the members. With an empty string, it would never find them.
+        // An application may start before the members. With an empty string, it would never find
+        // them.
         let data =
             data.map(|(key, value)| (key.to_owned(), value.unwrap_or_else(|| service.clone())));
         ConfigMap {
@@ -149,8 +153,8 @@ impl Scope<'_> {
     }
 }
 
-/// False if the observers' clients are about to need other members. Not so while the first observers start: clients stay where they
-/// have landed.
+/// False if the observers' clients are about to need other members. Not so while the first
+/// observers start: clients stay where they have landed.
 fn keeps_observers(cluster: &Cluster, observed: &Observed) -> bool {
     let observers = || {
         observed

@@ -1,4 +1,5 @@
-//! The objects of a take-over: its record, the trial name, the placeholders, and the pods that set old data aside.
+//! The objects of a take-over: its record, the trial name, the placeholders, and the pods that set
+//! old data aside.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -32,7 +33,8 @@ pub(crate) fn archive_name(ensemble: &str) -> String {
     format!("{ensemble}.taken-over")
 }
 
-/// A ConfigMap with a take-over's record. While seats may move it outlives the ensemble, as the claims do.
+/// A ConfigMap with a take-over's record. While seats may move it outlives the ensemble, as the
+/// claims do.
 pub(crate) fn record(ensemble: &ZooKeeperEnsemble, name: String, record: &Record) -> ConfigMap {
     let is_owned = record.phase == Phase::Watching || name == archive_name(&ensemble.name_any());
     let owner = ensemble.controller_owner_ref(&()).filter(|_| is_owned);
@@ -49,7 +51,8 @@ pub(crate) fn record(ensemble: &ZooKeeperEnsemble, name: String, record: &Record
     }
 }
 
-/// The trial name, and its address in the family of this old `server`. That address is set aside for examples, so nothing has it.
+/// The trial name, and its address in the family of this old `server`. That address is set aside
+/// for examples, so nothing has it.
 pub(crate) fn trial_name(
     cluster: &Cluster,
     settings: &Settings,
@@ -67,8 +70,8 @@ pub(crate) fn trial_name(
     (host, SocketAddr::new(address, server.port()))
 }
 
-/// The slice with that name. It also has the old server's address, which OpenShift lets only some write. That is not ready, so
-/// nobody is led there.
+/// The slice with that name. It also has the old server's address, which OpenShift lets only some
+/// write. That is not ready, so nobody is led there.
 pub(crate) fn trial(
     cluster: &Cluster,
     settings: &Settings,
@@ -95,8 +98,8 @@ pub(crate) fn trial(
     alias::slice(metadata, &own, &service, endpoints.into()).expect("that Service is headless")
 }
 
-/// A pod that only occupies a name, since no scheduler takes it. A quota may still insist on resources. It goes only when both
-/// the ensemble and the StatefulSet are gone.
+/// A pod that only occupies a name, since no scheduler takes it. A quota may still insist on
+/// resources. It goes only when both the ensemble and the StatefulSet are gone.
 pub(crate) fn placeholder(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -144,13 +147,14 @@ pub(crate) fn is_placeholder(pod: &Pod) -> bool {
         == Some(NO_SCHEDULER)
 }
 
-/// The name of a [`cleaner`]. Its work counts only as long as this placeholder has kept the old server away.
+/// The name of a [`cleaner`]. Its work counts only as long as this placeholder has kept the old
+/// server away.
 pub(crate) fn cleaner_name(placeholder: &Pod) -> String {
     format!("set-aside-{}", placeholder.uid().unwrap_or_default())
 }
 
-/// The pod that renames `version-2` on these claims, which are given by volume. It has the image and user of the `old` pods. Its
-/// `job` is [`SEAL`] or [`SET_ASIDE`].
+/// The pod that renames `version-2` on these claims, which are given by volume. It has the image
+/// and user of the `old` pods. Its `job` is [`SEAL`] or [`SET_ASIDE`].
 pub(crate) fn cleaner(
     cluster: &Cluster,
     job: &str,
@@ -279,7 +283,8 @@ const NOTE: &str = "A member of a ZooKeeperEnsemble has taken this server's seat
 const TRIAL: &str = "trial";
 const PLACEHOLDER: &str = "placeholder";
 const NO_SCHEDULER: &str = "never.zookeeper.ensemble.dev";
-/// All else stays: without its files, the first pod of pravega's operator would found an ensemble of its own.
+/// All else stays: without its files, the first pod of pravega's operator would found an ensemble
+/// of its own.
 const SCRIPT: &str = r#"[ -d /old ] || exit 0
 found=
 for dir in /old/* /old/*/* /old/*/*/* /old/*/*/*/*; do

@@ -1,6 +1,7 @@
 //! The pods that run `zke`: the shipper and the seed. Also the claim of a backup.
 //!
-//! Only these pods get the bucket's keys. They run the image of `--zke-image`, take no `pod.overrides`, and match no selector of the members.
+//! Only these pods get the bucket's keys. They run the image of `--zke-image`, take no
+//! `pod.overrides`, and match no selector of the members.
 
 use std::collections::BTreeMap;
 
@@ -92,7 +93,8 @@ impl TaskPods<'_> {
         Some(self.pod(names::SHIPPER, spec, backup.login()))
     }
 
-    /// The pod that seeds the first voter, if that is due. It is scheduled like a voter, because the volume may stay on its node.
+    /// The pod that seeds the first voter, if that is due. It is scheduled like a voter, because
+    /// the volume may stay on its node.
     pub(crate) fn seed(&self) -> Option<Pod> {
         let (cluster, record) = (self.cluster, self.observed.recovery.seeding()?);
         let (source, id) = (cluster.source(record)?, ServerId(record.member));
@@ -226,7 +228,8 @@ impl TaskPods<'_> {
     }
 }
 
-/// The claim of a backup. It has no owner, and none of the labels by which people delete an ensemble's volumes.
+/// The claim of a backup. It has no owner, and none of the labels by which people delete an
+/// ensemble's volumes.
 pub(crate) fn backup_claim(ensemble: &str, volume: &BackupVolume) -> PersistentVolumeClaim {
     let mut annotations =
         BTreeMap::from(names::NOT_ARGOS.map(|(key, value)| (key.into(), value.into())));

@@ -12,8 +12,9 @@ use crate::observed::Observed;
 use crate::plan::zones::emptiest;
 use crate::wanted::cluster::Cluster;
 
-/// Draws a voter to the zones with the fewest others, unless the manifest has its own spread. The default spread alone can lose against
-/// a node with more room, and counts voters that are leaving. This is in no hash, so it restarts nobody.
+/// Draws a voter to the zones with the fewest others, unless the manifest has its own spread. The
+/// default spread alone can lose against a node with more room, and counts voters that are leaving.
+/// This is in no hash, so it restarts nobody.
 pub(crate) fn prefer_emptiest(pod: &mut Pod, cluster: &Cluster, observed: &Observed, id: ServerId) {
     let (zones, own) = (emptiest(observed, id), &cluster.voters.pod);
     // No spread can know which voter is about to leave.
@@ -44,8 +45,9 @@ pub(crate) fn prefer_emptiest(pod: &mut Pod, cluster: &Cluster, observed: &Obser
         }]);
 }
 
-/// Spreads a member only against those that stay. Otherwise a successor could land in any zone. Once its predecessor is gone, a
-/// spread with `DoNotSchedule` would be broken, and a voter whose volume is in the fuller zone could never start again.
+/// Spreads a member only against those that stay. Otherwise a successor could land in any zone.
+/// Once its predecessor is gone, a spread with `DoNotSchedule` would be broken, and a voter whose
+/// volume is in the fuller zone could never start again.
 pub(crate) fn ignore_outgoing(pod: &mut Pod, observed: &Observed, id: ServerId) {
     let outgoing = Vec::from_iter(
         observed

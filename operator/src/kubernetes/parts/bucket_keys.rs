@@ -1,5 +1,5 @@
-//! Notices when the variables of the shipper or the seed have changed, because only a new pod gets them. Secrets are not watched, so
-//! this asks for their versions. It never reads their content.
+//! Notices when the variables of the shipper or the seed have changed, because only a new pod gets
+//! them. Secrets are not watched, so this asks for their versions. It never reads their content.
 
 use std::time::Duration;
 
@@ -40,7 +40,8 @@ impl BucketKeys {
     }
 }
 
-/// The value of [`names::KEY_VERSIONS`] for a pod that starts now. It is read before the kubelet reads the keys, so no change is missed.
+/// The value of [`names::KEY_VERSIONS`] for a pod that starts now. It is read before the kubelet
+/// reads the keys, so no change is missed.
 pub(crate) async fn versions(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<Option<String>, ApiError> {
     let (secrets, config_maps) = sources(pod);
     let mut versions = Vec::new();

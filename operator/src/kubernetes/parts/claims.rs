@@ -1,5 +1,5 @@
-//! The requests for a member's claims. As long as the claim of its data exists, the member has a volume, and whatever is
-//! left will be found again.
+//! The requests for a member's claims. As long as the claim of its data exists, the member has a
+//! volume, and whatever is left will be found again.
 
 use std::collections::BTreeSet;
 
@@ -21,8 +21,8 @@ use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Observed, Unrecoverable};
 use crate::wanted::cluster::Cluster;
 
-/// Creates the claims of a new member. Unfinished claims for the other role are deleted first. They have no data,
-/// and would keep the wrong role and storage settings.
+/// Creates the claims of a new member. Unfinished claims for the other role are deleted first. They
+/// have no data, and would keep the wrong role and storage settings.
 pub(crate) async fn create_volumes(
     cx: &EnsembleApi<'_>,
     id: ServerId,
@@ -40,7 +40,8 @@ pub(crate) async fn create(
     role: Role,
     founder: bool,
 ) -> Result<(), BackendError> {
-    // Founders run only when each has a volume. If one has run, this volume replaces one that was lost.
+    // Founders run only when each has a volume. If one has run, this volume replaces one that was
+    // lost.
     let has_run = |claim: &PersistentVolumeClaim| claim.annotations().contains_key(names::STARTED);
     let unprovisioned = founder && !cx.seen.claims.iter().any(|claim| has_run(claim));
     for mut claim in claims(&cx.ensemble, cx.cluster, id, role, founder) {
@@ -65,7 +66,8 @@ async fn create_claim<K: Namespaced>(cx: &EnsembleApi<'_>, claim: &K) -> Result<
     }
 }
 
-/// Checks that a claim that already exists belongs to this ensemble, so that no ensemble ever gets foreign data.
+/// Checks that a claim that already exists belongs to this ensemble, so that no ensemble ever gets
+/// foreign data.
 async fn check_claim<K: Namespaced>(cx: &EnsembleApi<'_>, name: &str) -> Result<(), BackendError> {
     let claim: K = call(format!("reading claim {name}"), cx.api().get(name)).await?;
     if claim.labels().get(names::ENSEMBLE_UID) != claims_uid(&cx.ensemble) {
@@ -83,9 +85,9 @@ async fn check_claim<K: Namespaced>(cx: &EnsembleApi<'_>, name: &str) -> Result<
     Ok(())
 }
 
-/// Updates the claims. Their owner references say whether the data is deleted with the ensemble, which may change
-/// at any time. They also record which members have had a vote, because that must be known even when the ensemble's
-/// object is gone.
+/// Updates the claims. Their owner references say whether the data is deleted with the ensemble,
+/// which may change at any time. They also record which members have had a vote, because that must
+/// be known even when the ensemble's object is gone.
 pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
     let uid = cx.ensemble.uid();
     let committed = observed.committed.iter();
@@ -147,8 +149,8 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
     annotated
 }
 
-/// Checks that the ensemble still exists with the manifest that this pass has. An owner reference on a claim can
-/// delete data, so it must not depend on a cache.
+/// Checks that the ensemble still exists with the manifest that this pass has. An owner reference
+/// on a claim can delete data, so it must not depend on a cache.
 pub(crate) async fn check_ensemble_is_current(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
     let what = format!("reading {}", cx.cluster.name);
     let api: Api<ZooKeeperEnsemble> = cx.api();
@@ -264,8 +266,9 @@ pub(crate) async fn set_retired(
     annotate(cx, claim, json!({ names::RETIRED: why })).await
 }
 
-/// Reinstates written-off members that cannot be removed because the password is rejected, if they could be
-/// started. Their node may be back, and there may be no other voter that can safely restart with the new password.
+/// Reinstates written-off members that cannot be removed because the password is rejected, if they
+/// could be started. Their node may be back, and there may be no other voter that can safely
+/// restart with the new password.
 pub(crate) async fn take_back(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
@@ -301,8 +304,9 @@ pub(crate) async fn grow(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), Backe
     Ok(())
 }
 
-/// Deletes the claim of the data last: as long as it exists the member has a volume, and whatever is left will be
-/// found again. But a claim for the wrong volume goes after it, since that is the reason to delete both.
+/// Deletes the claim of the data last: as long as it exists the member has a volume, and whatever
+/// is left will be found again. But a claim for the wrong volume goes after it, since that is the
+/// reason to delete both.
 pub(crate) async fn delete(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), BackendError> {
     let mut claims = claims_of(cx, id);
     claims.retain(|it| it.metadata.deletion_timestamp.is_none());

@@ -1,4 +1,5 @@
-//! Keeps the members' files for SASL in a Secret of the ensemble. They never mount the user's own, so a mistake in it stops nobody.
+//! Keeps the members' files for SASL in a Secret of the ensemble. They never mount the user's own,
+//! so a mistake in it stops nobody.
 
 use k8s_openapi::api::core::v1::Secret;
 
@@ -29,8 +30,9 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
     Ok(())
 }
 
-/// Updates the files for a member that is down. While the user's Secret is wrong, it starts with the last good ones. If there are
-/// none, this returns the last manifest that worked, to make its pod from.
+/// Updates the files for a member that is down. While the user's Secret is wrong, it starts with
+/// the last good ones. If there are none, this returns the last manifest that worked, to make its
+/// pod from.
 pub(crate) async fn prepare_start(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
@@ -64,7 +66,8 @@ pub(crate) async fn wanted(cx: &EnsembleApi<'_>, sasl: &SaslSpec) -> Result<File
     let wrong = |why: String| BackendError::Refused(format!("Secret {name} of spec.sasl: {why}"));
     let found = cx.metadata::<Secret>(name).await?;
     let found = found.ok_or_else(|| wrong("it does not exist; create it".into()))?;
-    // Those who may edit an ensemble choose its image. They must not get at just any Secret that way.
+    // Those who may edit an ensemble choose its image. They must not get at just any Secret that
+    // way.
     cx.check_ours(&found).map_err(|_| {
         let label = names::named(&cluster.name);
         wrong(format!(

@@ -1,4 +1,5 @@
-//! Reads and writes Secrets that belong to an ensemble, and keeps the superuser's password and the servers' secrets in them.
+//! Reads and writes Secrets that belong to an ensemble, and keeps the superuser's password and the
+//! servers' secrets in them.
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
@@ -27,8 +28,8 @@ pub(crate) struct ServerSecrets {
     pub(crate) session: Option<String>,
 }
 
-/// The session secret as this process has last seen it. If its Secret is lost, members with another one would tell the clients of
-/// the others that their sessions have expired.
+/// The session secret as this process has last seen it. If its Secret is lost, members with another
+/// one would tell the clients of the others that their sessions have expired.
 #[derive(Default)]
 pub(crate) struct SessionSecret {
     known: Option<String>,
@@ -51,8 +52,9 @@ impl std::fmt::Debug for SessionSecret {
     }
 }
 
-/// Finds the servers' secrets before a `zoo.cfg` is written. Members read them from a Secret, which this keeps up to date.
-/// In an ensemble of an earlier release, the session secret moves between that and the ConfigMaps when TLS comes or goes.
+/// Finds the servers' secrets before a `zoo.cfg` is written. Members read them from a Secret, which
+/// this keeps up to date. In an ensemble of an earlier release, the session secret moves between
+/// that and the ConfigMaps when TLS comes or goes.
 pub(crate) async fn for_servers(
     cx: &EnsembleApi<'_>,
     memory: &mut SessionSecret,
@@ -101,7 +103,8 @@ pub(crate) async fn for_servers(
     })
 }
 
-/// Reads the Secret of a site, or says why it cannot be used. It needs no label: nothing is taken from a Secret that is not a site's.
+/// Reads the Secret of a site, or says why it cannot be used. It needs no label: nothing is taken
+/// from a Secret that is not a site's.
 pub(crate) async fn from_home(
     client: &Client,
     ensemble: &ZooKeeperEnsemble,
@@ -147,7 +150,8 @@ pub(crate) async fn find(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Secr
     }
 }
 
-/// Creates a Secret, or replaces the one that was read `before`. It fails if somebody else has written in between.
+/// Creates a Secret, or replaces the one that was read `before`. It fails if somebody else has
+/// written in between.
 pub(crate) async fn write(
     cx: &EnsembleApi<'_>,
     name: &str,
@@ -230,8 +234,8 @@ pub(crate) async fn read(cx: &EnsembleApi<'_>, name: &str) -> Result<Secret, Bac
     Ok(secret)
 }
 
-/// Refuses a foreign Secret that happens to have the name: its content is passed to the members, and whoever
-/// creates an ensemble decides what runs there.
+/// Refuses a foreign Secret that happens to have the name: its content is passed to the members,
+/// and whoever creates an ensemble decides what runs there.
 fn check_secret(cx: &EnsembleApi<'_>, secret: &impl Namespaced) -> Result<(), BackendError> {
     let name = secret.name_any();
     if is_of_earlier_ensemble(&cx.ensemble, secret) {

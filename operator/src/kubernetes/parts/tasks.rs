@@ -1,5 +1,5 @@
-//! The requests for the pods that run `zke`. The shipper is no step of the plan: its errors fail no pass, and show in the
-//! condition `BackedUp`.
+//! The requests for the pods that run `zke`. The shipper is no step of the plan: its errors fail no
+//! pass, and show in the condition `BackedUp`.
 
 use std::time::Duration;
 
@@ -52,8 +52,8 @@ impl ShipperPod {
         Backup::of(task, shipper_in(answer))
     }
 
-    /// Creates the shipper, or deletes one that is outdated. Returns an error unless it is the same as last time.
-    /// `crowded_out` is a voter whose pod exceeds a quota, with the refusal.
+    /// Creates the shipper, or deletes one that is outdated. Returns an error unless it is the same
+    /// as last time. `crowded_out` is a voter whose pod exceeds a quota, with the refusal.
     pub(crate) async fn update(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -103,7 +103,8 @@ None => Ok(()),
     }
 }
 
-/// True if a refused pod would fit without the shipper. Otherwise the backup would stop for nothing.
+/// True if a refused pod would fit without the shipper. Otherwise the backup would stop for
+/// nothing.
 fn is_in_the_way(cx: &EnsembleApi<'_>, refusal: &str) -> bool {
     let both = Quota::exceeded(refusal).zip(pod_seen(cx, names::SHIPPER));
     both.is_some_and(|((quota, needed), shipper)| {

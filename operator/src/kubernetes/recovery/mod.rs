@@ -1,4 +1,5 @@
-//! The part of a recovery that is particular to Kubernetes: the members' disks, and the pod that seeds the first voter.
+//! The part of a recovery that is particular to Kubernetes: the members' disks, and the pod that
+//! seeds the first voter.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,9 @@
-//! Decides which ensemble's pass comes next: one at a time for each, when it is due. Pure: the time is an argument.
+//! Decides which ensemble's pass comes next: one at a time for each, when it is due. Pure: the time
+//! is an argument.
 //!
-//! The most urgent class goes first, and within a class the longest wait. Two rules keep a class from starving the others: it
-//! leaves a quarter of the places free, and it overtakes another only a few times in a row.
+//! The most urgent class goes first, and within a class the longest wait. Two rules keep a class
+//! from starving the others: it leaves a quarter of the places free, and it overtakes another only
+//! a few times in a row.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -104,7 +106,8 @@ impl<M: Default> Queue<M> {
         Some((key, class, slot.memory.take()?))
     }
 
-    /// Ends a pass. The next one is due after `pause`, or after `gap` if something happened meanwhile.
+    /// Ends a pass. The next one is due after `pause`, or after `gap` if something happened
+    /// meanwhile.
     pub(crate) fn give_back(
         &mut self,
         key: &Key,

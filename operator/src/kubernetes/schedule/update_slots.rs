@@ -1,9 +1,9 @@
-//! Limits how many ensembles are updated to a new release of the operator at a time, so that a bad release harms few of
-//! them.
+//! Limits how many ensembles are updated to a new release of the operator at a time, so that a bad
+//! release harms few of them.
 //!
-//! An ensemble keeps its slot until all its members are back. If one never comes back the slot stays taken, and the
-//! other ensembles keep the previous release. The status records who has an update slot, so a new process continues with the
-//! same ensembles.
+//! An ensemble keeps its slot until all its members are back. If one never comes back the slot
+//! stays taken, and the other ensembles keep the previous release. The status records who has an
+//! update slot, so a new process continues with the same ensembles.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -39,7 +39,8 @@ impl UpdateSlots {
         self.taken().remove(key);
     }
 
-    /// Takes an update slot for the ensemble if it is about to restart a member, and gives it back once all members are back.
+    /// Takes an update slot for the ensemble if it is about to restart a member, and gives it back
+    /// once all members are back.
     pub(crate) fn of(
         &self,
         cluster: &Cluster,
@@ -54,8 +55,8 @@ impl UpdateSlots {
         let next = plan.next.as_ref();
         let restarts = next.is_some_and(|step| plan::is_for_release(desired, observed, step));
         let mut taken = self.taken();
-        // Other pending work may never finish, for example a volume that cannot be expanded. Other ensembles need not
-        // wait for that.
+        // Other pending work may never finish, for example a volume that cannot be expanded. Other
+        // ensembles need not wait for that.
         if cluster.paused
             || cluster.suspended
             || !restarts && !plan.waits_for_canary() && observed.is_whole()
@@ -210,7 +211,8 @@ mod tests {
         }
     }
 
-    /// An operator whose API server serves these objects, by the end of their path, and rejects everything else.
+    /// An operator whose API server serves these objects, by the end of their path, and rejects
+    /// everything else.
     fn context(objects: Vec<(&'static str, Value)>, report: Option<Report>) -> Context<Members> {
         let service = tower::service_fn(move |request: http::Request<Body>| {
             let path = request.uri().path();

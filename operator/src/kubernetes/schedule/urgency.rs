@@ -1,4 +1,5 @@
-//! Tells from the caches how soon an ensemble needs a pass. Pure. It only orders the passes, so no step depends on it.
+//! Tells from the caches how soon an ensemble needs a pass. Pure. It only orders the passes, so no
+//! step depends on it.
 
 use std::sync::Arc;
 

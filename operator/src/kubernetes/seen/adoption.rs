@@ -1,13 +1,14 @@
-//! Decides whose data an ensemble's claims hold: its own, or that of an earlier ensemble of the same name, which it
-//! takes over. Pure.
+//! Decides whose data an ensemble's claims hold: its own, or that of an earlier ensemble of the
+//! same name, which it takes over. Pure.
 //!
-//! Claims outlive their ensemble unless the manifest says otherwise, and whoever creates the ensemble again gets its
-//! data back. The claims keep the label with the UID of the first ensemble, and the status of the new one records that
-//! UID. So a single write takes over all of them or none.
+//! Claims outlive their ensemble unless the manifest says otherwise, and whoever creates the
+//! ensemble again gets its data back. The claims keep the label with the UID of the first ensemble,
+//! and the status of the new one records that UID. So a single write takes over all of them or
+//! none.
 //!
-//! Only one ensemble of a namespace can have a given name, so the earlier one no longer exists. Its claims are taken
-//! over as a whole, by an ensemble that has no claims of its own. A copy restored by a backup tool may lack
-//! acknowledged writes, so a person has to decide about it.
+//! Only one ensemble of a namespace can have a given name, so the earlier one no longer exists. Its
+//! claims are taken over as a whole, by an ensemble that has no claims of its own. A copy restored
+//! by a backup tool may lack acknowledged writes, so a person has to decide about it.
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{Resource, ResourceExt};
@@ -58,8 +59,8 @@ pub(crate) fn earlier(
     }
 }
 
-/// Identifies a claim. This is written on the claim before its first pod starts; on a copy of the claim it no longer
-/// matches.
+/// Identifies a claim. This is written on the claim before its first pod starts; on a copy of the
+/// claim it no longer matches.
 pub(crate) fn home(claim: &PersistentVolumeClaim) -> String {
     let namespace = claim.namespace().unwrap_or_default();
     format!("{namespace}/{}", claim.uid().unwrap_or_default())
@@ -73,8 +74,8 @@ fn is_copy(ensemble: &ZooKeeperEnsemble, claim: &PersistentVolumeClaim) -> bool 
     written.is_some_and(|written| *written != home(claim)) && (wanted.is_none() || wanted != uid)
 }
 
-/// True if an operator has made a pod, nobody owns it, and it runs on the member's own data. A pod that a backup tool has restored
-/// has no owner either, but it runs on a copy.
+/// True if an operator has made a pod, nobody owns it, and it runs on the member's own data. A pod
+/// that a backup tool has restored has no owner either, but it runs on a copy.
 pub(crate) fn is_orphan(pod: &Pod, data: Option<&PersistentVolumeClaim>) -> bool {
     pod.owner_references().is_empty()
         && pod.annotations().contains_key(names::TEMPLATE_HASH)
@@ -122,7 +123,8 @@ fn blocker(
             && !is_of_earlier_ensemble(ensemble, claim)
     };
     if is_terminating(claim) && claims.iter().any(|other| stays(other)) {
-        // On a lost node the deletion may take long. The member is replaced like any other that has lost its volume.
+        // On a lost node the deletion may take long. The member is replaced like any other that has
+        // lost its volume.
         return None;
     }
     if is_terminating(claim) || is_of_earlier_ensemble(ensemble, claim) {

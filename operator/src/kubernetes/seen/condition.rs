@@ -6,8 +6,8 @@ use kube::ResourceExt;
 use crate::kubernetes::objects::names;
 use crate::observed::Disruption;
 
-/// True if a pod has finished. It never runs again, whatever its restart policy says. Nodes leave such pods behind
-/// after a graceful shutdown.
+/// True if a pod has finished. It never runs again, whatever its restart policy says. Nodes leave
+/// such pods behind after a graceful shutdown.
 pub(crate) fn has_ended(pod: &Pod) -> bool {
     let phase = pod
         .status

@@ -33,7 +33,8 @@ pub(crate) fn member(
     let is = |key: &str| said(key).is_some_and(|value| value == "true");
     let on_pod = |key: &str| parts.pod?.annotations().get(key).cloned();
     let role = role_of(parts);
-    // Without the claim of its data a member cannot come back, and whatever is left of it is removed.
+    // Without the claim of its data a member cannot come back, and whatever is left of it is
+    // removed.
     let lacks_volume = parts.data.is_none();
     let retired = said(names::RETIRED);
     let node = parts.pod.and_then(|pod| node_of(pod, seen));
@@ -87,7 +88,8 @@ pub(crate) fn condemn(
     } else if parts.pod.is_some_and(is_damaged) {
         Some(Unrecoverable::StorageDamaged)
     } else {
-        // Only the kubelet may be down. But once the pod is deleted, its member is never healthy again, even if it serves.
+        // Only the kubelet may be down. But once the pod is deleted, its member is never healthy
+        // again, even if it serves.
         let stays = member.serves() && member.instance != Instance::Stopping;
         parts
             .pod
@@ -117,8 +119,8 @@ pub(crate) fn condemn(
     }
 }
 
-/// True if a volume is still being created: the claim of its data exists, the one of its log does not, and no server has
-/// run yet.
+/// True if a volume is still being created: the claim of its data exists, the one of its log does
+/// not, and no server has run yet.
 pub(crate) fn is_unfinished(cluster: &Cluster, parts: &Parts<'_>) -> bool {
     let Some(data) = parts.data else {
         return false;
@@ -154,7 +156,8 @@ fn withdrawal(pod: &Pod, now: Now) -> Withdrawal {
 const WITHDRAWAL: Duration = Duration::from_secs(5);
 /// Time that a started server may take to find the others, once it may vote.
 const JOINING: Duration = Duration::from_secs(10);
-/// Time for which clients may get the address of a pod that is gone: a little more than CoreDNS caches by default.
+/// Time for which clients may get the address of a pod that is gone: a little more than CoreDNS
+/// caches by default.
 const DNS_CACHED: Duration = Duration::from_secs(35);
 /// Time that a deleted pod may take to end: a little more than the default grace period.
 pub(crate) const ENDING: Duration = Duration::from_secs(40);
@@ -292,8 +295,8 @@ fn resize_trouble(claim: &PersistentVolumeClaim) -> Option<Diagnosis> {
     ))
 }
 
-/// True if a server has reported damaged storage at several starts in a row. A running server is not
-/// judged, because the outcome of this start is still unknown.
+/// True if a server has reported damaged storage at several starts in a row. A running server is
+/// not judged, because the outcome of this start is still unknown.
 fn is_damaged(pod: &Pod) -> bool {
     let runs = |container: &ContainerStatus| {
         let state = container.state.as_ref();
@@ -317,8 +320,8 @@ fn lost_node(cluster: &Cluster, pod: &Pod, seen: &Seen, now: Now) -> Option<Stri
             .lasts(since, limit, now)
             .then(|| format!("its node {name}"));
     }
-    // The node no longer exists, and neither does the volume on it. A node that is only full, or that will come back,
-    // still reaches its volume.
+    // The node no longer exists, and neither does the volume on it. A node that is only full, or
+    // that will come back, still reaches its volume.
     let unreached = |name: &str| {
         by_name(&seen.volumes, name).is_some_and(|volume| !volume::is_reached(volume, &seen.nodes))
     };
@@ -370,7 +373,8 @@ pub(crate) fn elapsed(since: Now, now: Now) -> Duration {
     Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
 }
 
-/// The time of day. Unlike a duration it stays the same from pass to pass, so the status does not change.
+/// The time of day. Unlike a duration it stays the same from pass to pass, so the status does not
+/// change.
 fn clock(since: &Time) -> String {
     since.0.strftime("%H:%M:%S UTC").to_string()
 }

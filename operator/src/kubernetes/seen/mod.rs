@@ -1,8 +1,8 @@
 //! Derives the state of an ensemble's members from the cluster's objects. Pure.
 //!
-//! Each member has a claim for its data, whose labels and annotations are the member's record. Its pod tells the
-//! current state. If the objects of members contradict each other everything stops, because only a person can say which
-//! of them is right.
+//! Each member has a claim for its data, whose labels and annotations are the member's record. Its
+//! pod tells the current state. If the objects of members contradict each other everything stops,
+//! because only a person can say which of them is right.
 
 pub(super) mod adoption;
 pub(super) mod condition;
@@ -55,15 +55,15 @@ pub struct Seen {
     pub configs: Vec<Arc<ConfigMap>>,
     /// The names of the ensemble's own Services.
     pub services: BTreeSet<String>,
-    /// When we first saw that a node is ready or not, that a pod finds none, is resized or is deleted, or that a server runs, by
-    /// the time that the cluster gives for it.
+    /// When we first saw that a node is ready or not, that a pod finds none, is resized or is
+    /// deleted, or that a server runs, by the time that the cluster gives for it.
     pub first_seen: BTreeMap<Now, Now>,
 }
 
 impl Seen {
-    /// Notes since when the pods' nodes are ready or not, which pods find no node or are deleted, and which servers run,
-    /// unless that was noted before. How long this lasts is measured from the first sighting, because the clocks of the
-    /// cluster may differ from ours.
+    /// Notes since when the pods' nodes are ready or not, which pods find no node or are deleted,
+    /// and which servers run, unless that was noted before. How long this lasts is measured from
+    /// the first sighting, because the clocks of the cluster may differ from ours.
     pub fn note_beginnings(&mut self, now: Now) {
         let nodes = self.pods.iter();
         let nodes = nodes.filter_map(|pod| health::node_of(pod, self));
@@ -99,7 +99,8 @@ impl Seen {
         config.data.as_ref()?.get(names::CONFIG_KEY)
     }
 
-    /// True if we have seen a condition for this long that began at `since` by the clocks of the cluster.
+    /// True if we have seen a condition for this long that began at `since` by the clocks of the
+    /// cluster.
     pub(crate) fn lasts(&self, since: Option<&Time>, limit: Duration, now: Now) -> bool {
         let first = since.and_then(|since| self.first_seen.get(&since.0));
         first.is_some_and(|first| health::elapsed(*first, now) >= limit)
@@ -130,7 +131,8 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// The addresses at which to query the members: those of the pods themselves, since DNS may lag behind.
+/// The addresses at which to query the members: those of the pods themselves, since DNS may lag
+/// behind.
 pub fn ask_at(seen: &Seen) -> BTreeMap<ServerId, String> {
     let addresses = seen.pods.iter().filter_map(|pod| {
         let (id, ensemble) = (id_of(pod.labels())?, pod.labels().get(names::ENSEMBLE)?);
@@ -299,9 +301,9 @@ fn services(
     }
 }
 
-/// Treats a voter that was written off but has not left the membership like any other, as long as no quorum is healthy.
-/// Its node may be back, and the quorum that must remove it may need its vote. A leader proves nothing: it stays even if
-/// its only follower cannot write.
+/// Treats a voter that was written off but has not left the membership like any other, as long as
+/// no quorum is healthy. Its node may be back, and the quorum that must remove it may need its
+/// vote. A leader proves nothing: it stays even if its only follower cannot write.
 fn recall_voters(
     observed: &mut Observed,
     cluster: &Cluster,
@@ -323,8 +325,8 @@ fn recall_voters(
     }
 }
 
-/// Ignores a reported membership that is older than the recorded one, since it comes from a deposed leader. It only
-/// counts if a quorum has it, as after a restore from a backup.
+/// Ignores a reported membership that is older than the recorded one, since it comes from a deposed
+/// leader. It only counts if a quorum has it, as after a restore from a backup.
 fn drop_outdated_membership(observed: &mut Observed) {
     let recorded = observed.remembered.as_ref().map_or(0, |it| it.version);
     let healthy = healthy_voters(observed);
@@ -333,21 +335,23 @@ fn drop_outdated_membership(observed: &mut Observed) {
         .take_if(|it| it.version < recorded && healthy < it.quorum());
 }
 
-/// Marks members whose `zoo.cfg` would not lead them to the others at the next start, or does not match their pod.
+/// Marks members whose `zoo.cfg` would not lead them to the others at the next start, or does not
+/// match their pod.
 fn find_stale_files(observed: &mut Observed, cluster: &Cluster, seen: &Seen) {
     let known = observed.known().cloned().unwrap_or_default();
     let (was_led, led) = (observed.was_led(), observed.committed.is_some());
     for (id, member) in &mut observed.members {
         let config = by_name(&seen.configs, &names::member_config(&cluster.name, *id));
         let file = config.and_then(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
-        // A container that restarts reads the rewritten file, even if the manifest has returned to the pod's template.
+        // A container that restarts reads the rewritten file, even if the manifest has returned to
+        // the pod's template.
         let written = config.and_then(|it| it.annotations().get(names::TEMPLATE_HASH));
         member.file_hash = written.cloned();
         if written.is_some() && written != member.template_hash.as_ref() {
             member.template_hash = None;
         }
-        // A member that serves has a history. Its file must say so: if its disk and those of all servers that the file
-        // lists are emptied, they must not begin a new history.
+        // A member that serves has a history. Its file must say so: if its disk and those of all
+        // servers that the file lists are emptied, they must not begin a new history.
         let may_begin = |file: &String| {
             let mut lines = file.lines();
             member.serves() && !lines.any(|line| line.split_once('=') == Some(NO_NEW_HISTORY))
@@ -362,8 +366,8 @@ fn find_stale_files(observed: &mut Observed, cluster: &Cluster, seen: &Seen) {
     }
 }
 
-/// True if the pod in the status is gone and its node is cordoned, which means that the pod was drained. If the
-/// operator ran on the same node it has not seen the eviction.
+/// True if the pod in the status is gone and its node is cordoned, which means that the pod was
+/// drained. If the operator ran on the same node it has not seen the eviction.
 fn was_drained(
     status: &ZooKeeperEnsembleStatus,
     id: ServerId,
@@ -386,10 +390,11 @@ pub(crate) fn by_name<'a, K: Resource>(objects: &'a [Arc<K>], name: &str) -> Opt
     objects.find(|it| it.meta().name.as_deref() == Some(name))
 }
 
-/// True if a member might not find the others with this file, even if the kubelet starts it again long after the file
-/// was written. An observer finds the others through its file. A voter keeps the membership itself, until it comes back
-/// with an empty disk: if its file lists only itself, it would then begin a history of its own. So the file must name a
-/// majority of the current voters. At least one of them is up whenever there is a leader, and knows the rest.
+/// True if a member might not find the others with this file, even if the kubelet starts it again
+/// long after the file was written. An observer finds the others through its file. A voter keeps
+/// the membership itself, until it comes back with an empty disk: if its file lists only itself, it
+/// would then begin a history of its own. So the file must name a majority of the current voters.
+/// At least one of them is up whenever there is a leader, and knows the rest.
 fn is_stale(file: &str, role: Role, known: &Membership) -> bool {
     let listed = Membership::parse(&membership_lines(file).join("\n")).unwrap_or_default();
     let named = known
@@ -409,8 +414,8 @@ fn has_moved(file: &str, known: &Membership) -> bool {
     })
 }
 
-/// The first membership, reconstructed from the founders if its record in the status was lost. An ensemble is never
-/// bootstrapped again while any of its claims exists.
+/// The first membership, reconstructed from the founders if its record in the status was lost. An
+/// ensemble is never bootstrapped again while any of its claims exists.
 fn founders(members: &BTreeMap<ServerId, Member>) -> Option<Membership> {
     if members.is_empty() {
         return None;
@@ -419,8 +424,9 @@ fn founders(members: &BTreeMap<ServerId, Member>) -> Option<Membership> {
     Some(listed(founders))
 }
 
-/// The last membership, reconstructed from the members that have had a vote, if its record was lost with the status or
-/// belonged to an earlier ensemble. `None` if no member ever had one; then there may be no history yet.
+/// The last membership, reconstructed from the members that have had a vote, if its record was lost
+/// with the status or belonged to an earlier ensemble. `None` if no member ever had one; then there
+/// may be no history yet.
 fn voters(
     members: &BTreeMap<ServerId, Member>,
     parts: &BTreeMap<ServerId, Parts<'_>>,
@@ -486,8 +492,8 @@ fn sort<'a>(
         let object = format!("pod {}", pod.name_any());
         check_label(&object, pod.labels(), id)?;
         let mut owners = pod.owner_references().iter();
-        // If the data was taken over, the pods of the earlier ensemble are the same members. On a lost node they may
-        // take long to end.
+        // If the data was taken over, the pods of the earlier ensemble are the same members. On a
+        // lost node they may take long to end.
         let earlier = claims_of.is_some() && adoption::is_of_earlier_ensemble(ensemble, &**pod);
         let is_orphan = adoption::is_orphan(pod, members.get(&id).and_then(|it| it.data));
         if !earlier && !is_orphan && !owners.any(|owner| owner.uid == uid) {
@@ -511,8 +517,8 @@ pub(crate) fn whose_claim(claim: &PersistentVolumeClaim, cluster: &Cluster) -> O
     whose(&claim.name_any(), cluster, &names)
 }
 
-/// The member to which an object belongs, by its name. Copies that kept the labels but have other names belong to none
-/// and are ignored.
+/// The member to which an object belongs, by its name. Copies that kept the labels but have other
+/// names belong to none and are ignored.
 fn whose(
     name: &str,
     cluster: &Cluster,
@@ -523,7 +529,8 @@ fn whose(
     names.any(|other| other == name).then_some(id)
 }
 
-/// Reports a member's claim that has lost the label with the name of its ensemble, or has another name there.
+/// Reports a member's claim that has lost the label with the name of its ensemble, or has another
+/// name there.
 fn bare(claim: &PersistentVolumeClaim, cluster: &Cluster, owner: &str) -> Option<Contradiction> {
     let id = whose_claim(claim, cluster)?.to_string();
     let labels = claim.labels();
@@ -547,7 +554,8 @@ fn bare(claim: &PersistentVolumeClaim, cluster: &Cluster, owner: &str) -> Option
     Some(Contradiction { object, words })
 }
 
-/// Checks that an object has the label with its member's id, since objects are found by their labels.
+/// Checks that an object has the label with its member's id, since objects are found by their
+/// labels.
 fn check_label(
     object: &str,
     labels: &BTreeMap<String, String>,

@@ -1,7 +1,8 @@
 //! Finds the members that are to be replaced though they work. Pure.
 //!
-//! A volume may differ from the manifest without anybody's wish to move: it was expanded by hand, or an earlier release has accepted
-//! a smaller size. So only an edit counts, and each claim notes the last manifest that it has fitted.
+//! A volume may differ from the manifest without anybody's wish to move: it was expanded by hand,
+//! or an earlier release has accepted a smaller size. So only an edit counts, and each claim notes
+//! the last manifest that it has fitted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,7 +54,8 @@ pub(super) fn note_deletions(
     }
 }
 
-/// The value of `Member::has_log_volume`. The claims of the first release do not say it, but their pods do.
+/// The value of `Member::has_log_volume`. The claims of the first release do not say it, but their
+/// pods do.
 pub(super) fn has_log_volume(parts: &Parts<'_>) -> Option<bool> {
     let mounts = |pod: &Pod| {
         pod.spec

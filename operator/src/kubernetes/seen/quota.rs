@@ -1,6 +1,7 @@
 //! The arithmetic of ResourceQuotas. Pure.
 //!
-//! A dry run counts a new pod beside the old one, so the API server cannot say if it fits in its place.
+//! A dry run counts a new pod beside the old one, so the API server cannot say if it fits in its
+//! place.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use super::condition;
 use crate::wanted::validate::bytes;
 
-/// Amounts by a quota's names for them. They are whole thousandths, so that three times 100m fit into 300m.
+/// Amounts by a quota's names for them. They are whole thousandths, so that three times 100m fit
+/// into 300m.
 pub(crate) type Amounts = BTreeMap<String, i128>;
 
 /// The state of one quota.
@@ -22,7 +24,8 @@ pub(crate) struct Quota {
 }
 
 impl Quota {
-    /// `None` if it counts only some pods. The API server knows which, and names such a quota in its refusal.
+    /// `None` if it counts only some pods. The API server knows which, and names such a quota in
+    /// its refusal.
     pub(crate) fn listed(quota: ResourceQuota) -> Option<Self> {
         quota
             .spec

@@ -8,7 +8,8 @@ use crate::kubernetes::objects::names;
 use crate::membership::ServerId;
 use crate::stage::TlsStage;
 
-/// The stages that a member may be at: that of its pod, and that of its file, which a container reads when it restarts.
+/// The stages that a member may be at: that of its pod, and that of its file, which a container
+/// reads when it restarts.
 pub(crate) fn of_member(ensemble: &str, id: ServerId, seen: &Seen) -> Vec<TlsStage> {
     let Some(pod) = by_name(&seen.pods, &names::member(ensemble, id)) else {
         return Vec::new();

@@ -16,7 +16,8 @@ use crate::membership::ServerId;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::validate::bytes;
 
-/// The size that a claim should request instead. Kubernetes lowers a request only to more than the volume has.
+/// The size that a claim should request instead. Kubernetes lowers a request only to more than the
+/// volume has.
 pub(crate) fn new_request<'a>(
     cluster: &'a Cluster,
     claim: &PersistentVolumeClaim,
@@ -75,7 +76,8 @@ pub(crate) fn pending(claim: &PersistentVolumeClaim) -> Option<Advice> {
     )
 }
 
-/// True if a member's claims can be made anew without a loss, and must be. No pod starts before all its claims are bound.
+/// True if a member's claims can be made anew without a loss, and must be. No pod starts before all
+/// its claims are bound.
 pub(crate) fn waits_for_wrong_volume(cluster: &Cluster, parts: &Parts<'_>) -> bool {
     let may_hold_data = |claim: &PersistentVolumeClaim| {
         let (said, spec) = (claim.annotations(), claim.spec.as_ref());
@@ -88,7 +90,8 @@ pub(crate) fn waits_for_wrong_volume(cluster: &Cluster, parts: &Parts<'_>) -> bo
     parts.claims().any(|it| is_wrong_order(cluster, it)) && !parts.claims().any(may_hold_data)
 }
 
-/// True if a claim is not bound, and the manifest has been corrected since it was made. Such a claim cannot be changed.
+/// True if a claim is not bound, and the manifest has been corrected since it was made. Such a
+/// claim cannot be changed.
 pub(crate) fn is_wrong_order(cluster: &Cluster, claim: &PersistentVolumeClaim) -> bool {
     let said = claim.annotations();
     let differs = |(size, wanted)| match said.get(names::ORDERED) {

@@ -15,8 +15,9 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::working::Working;
 
-/// The manifest with the last template that worked, if a member still has that. The status of an earlier release has no record of
-/// it. Then it can differ only in the default image, which the pods tell.
+/// The manifest with the last template that worked, if a member still has that. The status of an
+/// earlier release has no record of it. Then it can differ only in the default image, which the
+/// pods tell.
 pub(crate) fn last_working(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -44,7 +45,8 @@ pub(crate) fn last_working(
     candidates.chain(pods.map(with_image)).find(is_in_use)
 }
 
-/// Notes if a pod must be replaced although the hash of its template says otherwise. `anew` is the pod that would be created now.
+/// Notes if a pod must be replaced although the hash of its template says otherwise. `anew` is the
+/// pod that would be created now.
 pub(super) fn note_outdated_pod(
     cluster: &Cluster,
     member: &mut Member,
@@ -62,8 +64,8 @@ pub(super) fn note_outdated_pod(
     }
 }
 
-/// Has pods made again that find no room for the default requests. Such a pod is an autoscaler's order for a node, so it stays for
-/// a while, unless the quorum needs it.
+/// Has pods made again that find no room for the default requests. Such a pod is an autoscaler's
+/// order for a node, so it stays for a while, unless the quorum needs it.
 pub(super) fn note_lack_of_room(observed: &mut Observed, seen: &Seen, now: Now) {
     let is_down = observed.was_led()
         && observed
@@ -122,8 +124,8 @@ pub(super) fn note_outdated_service(
     }
 }
 
-/// True if a pod is the same as one created now would be. Some changes, such as a new pull secret, do not justify
-/// restarting a running pod, but a failed one may need them.
+/// True if a pod is the same as one created now would be. Some changes, such as a new pull secret,
+/// do not justify restarting a running pod, but a failed one may need them.
 fn is_made_like(pod: &Pod, now: &Pod) -> bool {
     let hash = |pod: &Pod| pod.annotations().get(names::POD_HASH).cloned();
     hash(pod).is_none_or(|made| Some(made) == hash(now))

@@ -1,4 +1,5 @@
-//! How far a pod has come with its canary period, with a resize in place, and with leaving the Services. Pure.
+//! How far a pod has come with its canary period, with a resize in place, and with leaving the
+//! Services. Pure.
 
 use std::time::Duration;
 
@@ -20,7 +21,8 @@ pub(super) fn canary(cluster: &Cluster, pod: &Pod, seen: &Seen, now: Now) -> Can
     if time.is_zero() {
         return Canary::Passed;
     }
-    // By the node's clock, so that a new operator does not begin anew. By ours, in case that one is ahead.
+    // By the node's clock, so that a new operator does not begin anew. By ours, in case that one is
+    // ahead.
     let lasts = |since: &Time, limit| {
         health::elapsed(since.0, now) >= limit || seen.lasts(Some(since), limit, now)
     };
@@ -56,7 +58,8 @@ fn ready_since(pod: &Pod) -> Option<&Time> {
         .as_ref()
 }
 
-/// The containers that run again, and since when. A native sidecar is listed among the init containers.
+/// The containers that run again, and since when. A native sidecar is listed among the init
+/// containers.
 fn restarts(pod: &Pod) -> impl Iterator<Item = (&str, &Time)> {
     let lists = pod
         .status
@@ -71,7 +74,8 @@ fn restarts(pod: &Pod) -> impl Iterator<Item = (&str, &Time)> {
     })
 }
 
-/// Notes if a pod can be resized, or is being resized. If its node cannot do that, the pod counts as outdated and is replaced.
+/// Notes if a pod can be resized, or is being resized. If its node cannot do that, the pod counts
+/// as outdated and is replaced.
 pub(super) fn note_resize(
     member: &mut Member,
     (pod, config): (&Pod, Option<&ConfigMap>),
@@ -132,21 +136,24 @@ fn is_resized(pod: &Pod) -> bool {
     pod.annotations().contains_key(names::RESIZED)
 }
 
-/// True if the pod's overrides have the kubelet restart a container for a resize, which no plan would know of.
+/// True if the pod's overrides have the kubelet restart a container for a resize, which no plan
+/// would know of.
 fn restarts_for_resize(pod: &Pod) -> bool {
     let containers = pod.spec.iter().flat_map(|it| &it.containers);
     let mut policies = containers.flat_map(|it| it.resize_policy.iter().flatten());
     policies.any(|it| it.restart_policy != "NotRequired")
 }
 
-/// True if a pod is marked as leaving, and all others are marked, too. Otherwise selecting by the mark would lose a pod that stays.
+/// True if a pod is marked as leaving, and all others are marked, too. Otherwise selecting by the
+/// mark would lose a pod that stays.
 pub(super) fn are_marked<'a>(mut pods: impl Iterator<Item = &'a Pod> + Clone) -> bool {
     let mark = |pod: &'a Pod| pod.labels().get(names::STAYS);
     pods.clone().all(|pod| mark(pod).is_some())
         && pods.any(|pod| mark(pod).is_some_and(|it| it == "false"))
 }
 
-/// A container that crashes a little later than a canary period lasts must not pass between two crashes.
+/// A container that crashes a little later than a canary period lasts must not pass between two
+/// crashes.
 const CANARY_PERIODS_AFTER_CRASH: u32 = 10;
 /// How long a node may take to make room for a pod, or to take memory away from it.
 const RESIZE_WAIT: Duration = Duration::from_secs(60);

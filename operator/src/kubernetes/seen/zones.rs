@@ -9,7 +9,8 @@ use super::adoption::role_of;
 use super::{Parts, Seen, condition, volume};
 use crate::membership::{Role, ServerId};
 
-/// The zones with a node that would take a pod like the voters'. Those have what admission has added to them.
+/// The zones with a node that would take a pod like the voters'. Those have what admission has
+/// added to them.
 pub(super) fn for_voters(parts: &BTreeMap<ServerId, Parts<'_>>, seen: &Seen) -> BTreeSet<String> {
     let mut voters = parts.values().filter(|it| role_of(it) == Role::Voter);
     let pod = voters.find_map(|it| it.pod?.spec.as_ref());

@@ -62,7 +62,8 @@ impl Offers {
         Ok(self.balancer.as_ref().map(|(it, _)| it.clone()))
     }
 
-    /// Writes the Secrets that differ. That of a removed site is emptied, because the operator may delete no Secret.
+    /// Writes the Secrets that differ. That of a removed site is emptied, because the operator may
+    /// delete no Secret.
     pub(crate) async fn update(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -117,7 +118,8 @@ impl Offers {
     }
 }
 
-/// A host name comes before an IP address, because it outlasts that. The list is sorted, or each new order would be a new Secret.
+/// A host name comes before an IP address, because it outlasts that. The list is sorted, or each
+/// new order would be a new Secret.
 fn address_of(service: Service) -> Option<String> {
     let one = |it: LoadBalancerIngress| match it.hostname.or(it.ip)? {
         host if host.contains(':') => Some(format!("[{host}]:{PORT}")),

@@ -1,4 +1,5 @@
-//! Reads the Secret that home has made. The members never mount it, but a copy, so a mistake in it stops nobody.
+//! Reads the Secret that home has made. The members never mount it, but a copy, so a mistake in it
+//! stops nobody.
 
 use std::time::Duration;
 

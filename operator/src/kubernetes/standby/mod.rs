@@ -1,4 +1,5 @@
-//! The part of a standby that is particular to Kubernetes: its marks on the claims, and the hurry at its promotion.
+//! The part of a standby that is particular to Kubernetes: its marks on the claims, and the hurry
+//! at its promotion.
 
 use kube::ResourceExt;
 use serde_json::json;
@@ -11,7 +12,8 @@ use crate::backend::BackendError;
 use crate::membership::ServerId;
 use crate::observed::Observed;
 
-/// The marks on the members' claims, also on those of an earlier ensemble that this one is about to adopt.
+/// The marks on the members' claims, also on those of an earlier ensemble that this one is about to
+/// adopt.
 pub(super) fn marks(cx: &EnsembleApi<'_>, found: &Observed) -> Vec<String> {
     let claim = |id: &ServerId| by_name(&cx.seen.claims, &data_claim(&cx.cluster.name, *id));
     let claims = found.members.keys().filter_map(claim);
@@ -19,8 +21,8 @@ pub(super) fn marks(cx: &EnsembleApi<'_>, found: &Observed) -> Vec<String> {
     marks.cloned().collect()
 }
 
-/// Marks the claims, which outlast the status. Touches the pods that have yet to see the promotion: only then does the kubelet
-/// update their files at once.
+/// Marks the claims, which outlast the status. Touches the pods that have yet to see the promotion:
+/// only then does the kubelet update their files at once.
 pub(super) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
     let Some(follow) = &observed.follow else {
         return Ok(());

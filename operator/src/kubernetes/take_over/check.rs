@@ -1,4 +1,5 @@
-//! The requests of the check before the first seat: it examines an old server, and tries the operator's rights and the cluster's DNS.
+//! The requests of the check before the first seat: it examines an old server, and tries the
+//! operator's rights and the cluster's DNS.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -24,7 +25,8 @@ use crate::plan::take_over::check::{Logins, OldServers, config_maps};
 use crate::status::Now;
 use crate::wanted::validate::password_of;
 
-/// The results so far. A check that has passed counts until the manifest changes, as it does for the first seat.
+/// The results so far. A check that has passed counts until the manifest changes, as it does for
+/// the first seat.
 #[derive(Debug, Default)]
 pub(super) struct Check {
     /// The generation that was checked, the time, and the obstacles.
@@ -34,7 +36,8 @@ pub(super) struct Check {
 }
 
 impl Check {
-    /// Notes in `seats` what keeps the first one from moving. `server` is the address of an old one.
+    /// Notes in `seats` what keeps the first one from moving. `server` is the address of an old
+    /// one.
     pub(super) async fn run(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -130,7 +133,8 @@ async fn examine(
     Ok(old.obstacles(cx.cluster, &logins))
 }
 
-/// Tries each password of `spec.sasl` on an old server. Of Kerberos, only the form of the Secret can be checked.
+/// Tries each password of `spec.sasl` on an old server. Of Kerberos, only the form of the Secret
+/// can be checked.
 async fn logins(
     cx: &EnsembleApi<'_>,
     members: &impl Members,

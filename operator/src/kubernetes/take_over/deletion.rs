@@ -1,4 +1,5 @@
-//! Holds up the deletion of an ensemble while its seats can go back. Without its members, the old servers would lack them for good.
+//! Holds up the deletion of an ensemble while its seats can go back. Without its members, the old
+//! servers would lack them for good.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -14,8 +15,8 @@ use crate::kubernetes::api::lease::Fence;
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::take_over as objects;
 
-/// True if an ensemble is being deleted, and needs no more care. This relies on nothing that a pass needs, since a namespace
-/// that is deleted loses its objects in any order.
+/// True if an ensemble is being deleted, and needs no more care. This relies on nothing that a pass
+/// needs, since a namespace that is deleted loses its objects in any order.
 pub(crate) async fn goes_ahead(
     client: &Client,
     fence: &Fence,

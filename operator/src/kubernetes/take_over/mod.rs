@@ -1,4 +1,5 @@
-//! The requests of a take-over. The StatefulSet and its pods are in no cache, so each pass reads them.
+//! The requests of a take-over. The StatefulSet and its pods are in no cache, so each pass reads
+//! them.
 
 mod check;
 pub(super) mod deletion;
@@ -43,7 +44,8 @@ pub(crate) struct Source {
     /// The Services that select its pods, while seats move.
     services: Vec<Service>,
     check: Check,
-    /// Since when the aliases lead each server's name to this place, if they do. A new operator begins the wait anew.
+    /// Since when the aliases lead each server's name to this place, if they do. A new operator
+    /// begins the wait anew.
     since: BTreeMap<(ServerId, String), Option<Now>>,
 }
 
@@ -157,8 +159,9 @@ impl Source {
         }
     }
 
-    /// Keeps the finalizer. Deletes what is left once the StatefulSet is gone. The cleaners would keep its claims from being deleted. Placeholders and the
-    /// record stay as long as the manifest has `takeOver`.
+    /// Keeps the finalizer. Deletes what is left once the StatefulSet is gone. The cleaners would
+    /// keep its claims from being deleted. Placeholders and the record stay as long as the manifest
+    /// has `takeOver`.
     pub(super) async fn tidy(&self, cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
         deletion::update(cx).await?;
         if self.ended.is_none() || self.set.is_some() {
@@ -177,7 +180,8 @@ impl Source {
         }
     }
 
-    /// The wait for DNS begins when a pass has `written` the aliases, and anew after one that has failed to.
+    /// The wait for DNS begins when a pass has `written` the aliases, and anew after one that has
+    /// failed to.
     pub(super) fn note_aliases(&mut self, written: Option<Now>) {
         for since in self.since.values_mut() {
             *since = written.map(|now| since.unwrap_or(now));
@@ -255,8 +259,8 @@ impl Source {
         Ok(servers)
     }
 
-    /// Finds the servers that cannot be found by their names yet. A name is looked up only after the wait, so that no cache learns
-    /// a wrong answer from us.
+    /// Finds the servers that cannot be found by their names yet. A name is looked up only after
+    /// the wait, so that no cache learns a wrong answer from us.
     async fn judge_names(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -289,7 +293,8 @@ impl Source {
         }
     }
 
-    /// Checks that the old servers still have the recorded ids and list. The one that `leaves` may be down.
+    /// Checks that the old servers still have the recorded ids and list. The one that `leaves` may
+    /// be down.
     async fn check_unchanged(
         &self,
         members: &impl Members,
@@ -355,7 +360,8 @@ impl Source {
     }
 }
 
-/// A take-over without any record has ended, unless the server that goes last is there. Then the aliases would mix two histories.
+/// A take-over without any record has ended, unless the server that goes last is there. Then the
+/// aliases would mix two histories.
 async fn check_over(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
     let archive = by_name(&cx.seen.configs, &objects::archive_name(&cx.cluster.name));
     let (Some(wanted), None) = (&cx.cluster.take_over, archive) else {

@@ -1,8 +1,9 @@
 //! Takes a seat's host name away from a pod that is to stop.
 //!
-//! The address of a pod that is gone answers nothing, and clients wait there until their sessions expire. So the name first leads to
-//! the ensemble's Service, until all caches know that. A label marks the pod. If it is the StatefulSet's, the Services of the
-//! aliases select by that label for as long.
+//! The address of a pod that is gone answers nothing, and clients wait there until their sessions
+//! expire. So the name first leads to the ensemble's Service, until all caches know that. A label
+//! marks the pod. If it is the StatefulSet's, the Services of the aliases select by that label for
+//! as long.
 
 use std::collections::BTreeMap;
 

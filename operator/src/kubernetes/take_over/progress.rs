@@ -68,7 +68,8 @@ pub(crate) fn progress(
     }
 }
 
-/// The record of a take-over that has ended. After one by release 0.2.0, only the placeholders tell of it.
+/// The record of a take-over that has ended. After one by release 0.2.0, only the placeholders tell
+/// of it.
 pub(crate) fn ended(cluster: &Cluster, seen: &Seen) -> Option<Record> {
     if let Some(config) = by_name(&seen.configs, &objects::archive_name(&cluster.name)) {
         return record_in(config).ok();
@@ -113,7 +114,8 @@ pub(crate) fn check_alias(
     }
 }
 
-/// Puts the members' own names in place of the old ones, so that the reports count as this ensemble's. Returns true if there were any.
+/// Puts the members' own names in place of the old ones, so that the reports count as this
+/// ensemble's. Returns true if there were any.
 pub(crate) fn translate(
     cluster: &Cluster,
     settings: &Settings,

@@ -1,4 +1,5 @@
-//! The addresses that clients are given: each leads to a member or refuses, whatever the ensemble goes through.
+//! The addresses that clients are given: each leads to a member or refuses, whatever the ensemble
+//! goes through.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

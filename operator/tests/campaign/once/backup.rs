@@ -10,7 +10,8 @@ use crate::campaign::recovery::{OFFER, with_backup};
 use crate::campaign::scenarios::{delete_ensemble, forget_ensemble};
 use crate::campaign::sim::Sim;
 
-/// Deletes an ensemble with its volumes, and applies `again`. Returns the number of writes in the backup, too.
+/// Deletes an ensemble with its volumes, and applies `again`. Returns the number of writes in the
+/// backup, too.
 pub(super) async fn after_disaster(again: Value) -> Result<(Sim, u64), String> {
     let mut sim = running(with_backup()).await;
     sim.steps(5).await?;

@@ -1,4 +1,5 @@
-//! The way into a bucket, and the states in which a green status would hide that the user did not get what they asked for.
+//! The way into a bucket, and the states in which a green status would hide that the user did not
+//! get what they asked for.
 
 use operator::crd::ZooKeeperEnsemble;
 use operator::status::Now;

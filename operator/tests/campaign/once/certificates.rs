@@ -1,4 +1,5 @@
-//! Certificates over time: renewals, the phases of a change of the CA, and what ensembles get by default.
+//! Certificates over time: renewals, the phases of a change of the CA, and what ensembles get by
+//! default.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -22,7 +23,8 @@ impl Sim {
         self.world.lock().ensemble.starts.values().sum()
     }
 
-    /// Runs until the status has this stage for the servers. The operator dies after every third pass, and its caches have gaps.
+    /// Runs until the status has this stage for the servers. The operator dies after every third
+    /// pass, and its caches have gaps.
     async fn stumble_to(&mut self, servers: &str) -> Result<(), String> {
         for _ in 0..100 {
             self.restart(Watch::Gappy);
@@ -306,7 +308,8 @@ fn an_issuer_that_never_answers_holds_up_nothing_else() {
 }
 
 impl Sim {
-    /// Edits `spec.tls`, and runs until all is done. The operator reads cert-manager's Secrets while they are still the old ones.
+    /// Edits `spec.tls`, and runs until all is done. The operator reads cert-manager's Secrets
+    /// while they are still the old ones.
     async fn edit_before_cert_manager_answers(
         &mut self,
         change: impl FnOnce(&mut Value),
@@ -318,7 +321,8 @@ impl Sim {
         self.converge().await
     }
 
-    /// Changes the bytes of a file in one of the Secrets, and lets a new operator find that. Returns true if it writes the file anew.
+    /// Changes the bytes of a file in one of the Secrets, and lets a new operator find that.
+    /// Returns true if it writes the file anew.
     async fn damage(
         &mut self,
         secret: &str,

@@ -1,5 +1,5 @@
-//! Stories that are played once, most of them without crashes. Each checks something that a user sees: an object, the status, an
-//! event or a metric.
+//! Stories that are played once, most of them without crashes. Each checks something that a user
+//! sees: an object, the status, an event or a metric.
 
 mod addresses;
 mod backup;
@@ -57,8 +57,8 @@ fn applied(spec: Value, prepare: impl FnOnce(&mut World)) -> Sim {
 }
 
 impl Sim {
-    /// Checks that ten minutes at rest cost no request but looks at Secrets, which cannot be watched: ten at the superuser's,
-    /// and one at the servers'.
+    /// Checks that ten minutes at rest cost no request but looks at Secrets, which cannot be
+    /// watched: ten at the superuser's, and one at the servers'.
     async fn only_looks_at_its_password(&mut self) -> Result<(), String> {
         self.rest().await?;
         self.world.lock().calls.clear();

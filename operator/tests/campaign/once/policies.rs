@@ -156,7 +156,8 @@ fn a_lost_session_secret_is_put_back_or_its_loss_is_announced() {
             sim.object("secrets", "demo-servers")["data"]["sessionSecret"].clone()
         };
         let before = secret(&sim);
-        // Alone, it is missed only by a thorough look. With the password, it is missed by the next one.
+        // Alone, it is missed only by a thorough look. With the password, it is missed by the next
+        // one.
         for (lost, steps) in [
             (&["demo-servers"][..], 250),
             (&["demo-servers", "demo-super"], 25),

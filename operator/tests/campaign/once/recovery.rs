@@ -1,4 +1,5 @@
-//! A lost quorum and the way back. The model checks that old sessions are over and old members stopped before a new history serves.
+//! A lost quorum and the way back. The model checks that old sessions are over and old members
+//! stopped before a new history serves.
 
 use serde_json::{Value, json};
 
@@ -40,7 +41,8 @@ pub(super) fn voters(sim: &Sim) -> Vec<u32> {
     sim.world.lock().voters().iter().map(|id| id.0).collect()
 }
 
-/// Runs to the end, and does so again with a new operator from before its writes. Each run must seed once and pass `check`.
+/// Runs to the end, and does so again with a new operator from before its writes. Each run must
+/// seed once and pass `check`.
 pub(super) async fn converge_with_crashes(
     sim: &mut Sim,
     check: impl Fn(&Sim),

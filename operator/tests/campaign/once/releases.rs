@@ -1,4 +1,5 @@
-//! Another release of the operator: a newer definition, a new image for the members, two releases at once.
+//! Another release of the operator: a newer definition, a new image for the members, two releases
+//! at once.
 
 use operator::membership::ServerId;
 use operator::monitor::Monitor;
@@ -130,7 +131,8 @@ fn two_releases_with_different_images_restart_nobody_and_name_each_other() {
     });
 }
 
-/// Two ensembles under one operator. A world holds one ensemble, so there are two, which share update slots and metrics.
+/// Two ensembles under one operator. A world holds one ensemble, so there are two, which share
+/// update slots and metrics.
 struct Fleet {
     sims: [Sim; 2],
     monitor: Monitor,

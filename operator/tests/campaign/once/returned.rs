@@ -1,4 +1,5 @@
-//! An old server that returns before its seat is free. The model checks that it does not stop under its host name.
+//! An old server that returns before its seat is free. The model checks that it does not stop under
+//! its host name.
 
 use operator::membership::ServerId;
 

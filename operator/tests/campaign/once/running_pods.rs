@@ -85,7 +85,8 @@ fn the_preview_shows_restarts_only_for_a_toleration_that_is_taken_away() {
     assert_eq!([restarts(&few, &more), restarts(&more, &few)], [0, 3]);
 }
 
-/// The first toleration that matches a taint counts, and Kubernetes gives each pod one of 300 s for this taint.
+/// The first toleration that matches a taint counts, and Kubernetes gives each pod one of 300 s for
+/// this taint.
 #[test]
 fn a_new_toleration_comes_before_those_of_kubernetes() {
     play(async || {
@@ -121,7 +122,8 @@ fn a_mistyped_toleration_costs_one_pod_and_can_be_taken_back() {
     });
 }
 
-/// The model has no taints. So its nodes are cordoned while a pod that waits for one would lack the toleration.
+/// The model has no taints. So its nodes are cordoned while a pod that waits for one would lack the
+/// toleration.
 async fn steps_with_taint(sim: &mut Sim, key: &str) -> Result<(), String> {
     for _ in 0..120 {
         let has_it = |pod: &&str| tolerated(sim, pod).iter().any(|it| it == key);

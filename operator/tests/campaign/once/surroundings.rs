@@ -1,4 +1,5 @@
-//! Other parts of a cluster: the scheduler, admission, the autoscaler, meshes, Argo CD and restores.
+//! Other parts of a cluster: the scheduler, admission, the autoscaler, meshes, Argo CD and
+//! restores.
 
 use serde_json::{Value, json};
 

@@ -82,7 +82,8 @@ pub(super) fn parse(bytes: &[u8], with_acls: bool) -> Result<Vec<Node>> {
     objects.into_iter().map(convert).collect()
 }
 
-/// Empties a comment or a fence of Markdown, so that errors keep their line. No line of JSON begins like these.
+/// Empties a comment or a fence of Markdown, so that errors keep their line. No line of JSON begins
+/// like these.
 fn without_comment(line: &str) -> &str {
     // Joined files have a mark in the middle, and DOS ends a file with Ctrl-Z.
     let line = line.trim_matches(['\u{feff}', '\x1a']);

@@ -1,4 +1,5 @@
-//! Keeps a copy out of containers and TTL nodes, which the servers delete in time. An ordinary stat does not tell them.
+//! Keeps a copy out of containers and TTL nodes, which the servers delete in time. An ordinary stat
+//! does not tell them.
 
 use anyhow::{Result, bail};
 use node_client::{Client, Error, ErrorCode, Request, Response};
@@ -14,7 +15,8 @@ pub(super) async fn refuse_short_lived(cx: &mut Context, nodes: &[(String, Kind)
     if nodes.is_empty() {
         return Ok(());
     }
-    // A server that does not know the request closes the connection, so it gets a session of its own.
+    // A server that does not know the request closes the connection, so it gets a session of its
+    // own.
     let session = cx.servers().await?.session().await?;
     let found = short_lived(&session.chroot(&cx.root.enter("/"))?, nodes).await;
     context::close(session).await;

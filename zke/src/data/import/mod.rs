@@ -1,5 +1,5 @@
-//! `import` and `cp`: ordinary writes that make nodes like those of a file or a subtree. They read all first, delete nothing, and can
-//! be repeated.
+//! `import` and `cp`: ordinary writes that make nodes like those of a file or a subtree. They read
+//! all first, delete nothing, and can be repeated.
 
 mod file;
 mod kinds;

@@ -1,4 +1,5 @@
-//! Carries sequence numbers over, so that a copy gives none twice. Only the creation of a child raises one.
+//! Carries sequence numbers over, so that a copy gives none twice. Only the creation of a child
+//! raises one.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ pub(super) fn next(cversion: i32, num_children: i32) -> i32 {
     (cversion.wrapping_add(num_children).cast_unsigned() / 2).cast_signed()
 }
 
-/// Creates and deletes a child of each node, as often as given. Both are in one transaction, so no client sees the child.
+/// Creates and deletes a child of each node, as often as given. Both are in one transaction, so no
+/// client sees the child.
 pub(super) async fn raise(client: &Client, lacks: &BTreeMap<String, usize>) -> Result<()> {
     let progress = Progress::start("raising sequence numbers");
     let mut multis = lacks.iter().flat_map(|(path, lack)| {

@@ -207,7 +207,8 @@ fn isolates(policy: &NetworkPolicy, set: &StatefulSet) -> bool {
         && selector.is_ok_and(|it| it.matches(&pod_labels(set)))
 }
 
-/// A policy for the old pods. Unless another one isolates them already, it would shut out everybody else.
+/// A policy for the old pods. Unless another one isolates them already, it would shut out everybody
+/// else.
 fn admission(set: &StatefulSet, name: &str) -> Value {
     let members = json!({"podSelector": {"matchLabels": {format!("{GROUP}/ensemble"): name}}});
     let operator = json!({"namespaceSelector": {}, "podSelector": {"matchLabels": {"app.kubernetes.io/name": "zookeeper-operator"}}});

@@ -1,4 +1,5 @@
-//! Finds the users and passwords of a StatefulSet: in the variables of Bitnami's image, or in a mounted JAAS file. Pure.
+//! Finds the users and passwords of a StatefulSet: in the variables of Bitnami's image, or in a
+//! mounted JAAS file. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 

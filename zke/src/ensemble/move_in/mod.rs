@@ -1,4 +1,5 @@
-//! `move-in`: inspects a StatefulSet of Apache's servers, and prints the manifest that takes it over. It changes nothing.
+//! `move-in`: inspects a StatefulSet of Apache's servers, and prints the manifest that takes it
+//! over. It changes nothing.
 
 pub mod advice;
 pub mod logins;
@@ -109,7 +110,8 @@ async fn config(address: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&config).into_owned())
 }
 
-/// Adds a server's settings, and the passwords that it accepts. Secrets are read only if it has logins.
+/// Adds a server's settings, and the passwords that it accepts. Secrets are read only if it has
+/// logins.
 async fn examine(cluster: &Cluster, server: &Endpoint, found: &mut Found) -> Result<()> {
     found.probed = probe::settings(server).await?;
     let (set, maps) = (&found.set, &found.config_maps);

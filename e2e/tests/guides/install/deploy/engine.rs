@@ -37,12 +37,14 @@ fn on_the_cluster_podman_builds_the_images_and_the_same_programs_restart_nothing
         pods::look(&stage.namespace, "demo")? == before,
         "the second build has changed the ensemble"
     );
-    // This ends the process that keeps Podman's namespaces, which is outside of the terminal's group.
+    // This ends the process that keeps Podman's namespaces, which is outside of the terminal's
+    // group.
     terminal.shell("podman system migrate")?;
     finish(stage, terminal)
 }
 
-/// The test's registry gets a base image that has finished programs in place of Rust, and Podman takes that one.
+/// The test's registry gets a base image that has finished programs in place of Rust, and Podman
+/// takes that one.
 const STAND_IN: &str = r#"mkdir -p base ~/.config/containers
 base=$(awk '$1 == "FROM" { print $2; exit }' "$REPOSITORY/node/Containerfile")
 echo "registry = [{prefix = '${base%:*}', location = 'REGISTRY/rust', insecure = true}]" > ~/.config/containers/registries.conf

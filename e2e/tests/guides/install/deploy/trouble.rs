@@ -174,7 +174,8 @@ metadata: {name: $name}
 spec: {voters: {replicas: 1}, $spec}
 END";
 
-/// The kubelet makes this folder for root, and ignores `fsGroup`, as on the further nodes of minikube.
+/// The kubelet makes this folder for root, and ignores `fsGroup`, as on the further nodes of
+/// minikube.
 const ROOTS_VOLUME: &str = "cat > volume.yaml << END
 apiVersion: storage.k8s.io/v1
 kind: StorageClass

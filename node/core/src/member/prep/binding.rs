@@ -1,8 +1,9 @@
 //! Ties a session to the SASL user who first writes with it (`sasl.bindSessions`).
 //!
-//! A client gets its password before SASL begins, so that cannot name the user, and snapshots have no field for one. So the
-//! leader gives the session an ephemeral node whose ACL names the user. It outlives leaders and restarts, and ends with the
-//! session. Its parent is the configuration's node, because that is the only one which always exists and which clients cannot change.
+//! A client gets its password before SASL begins, so that cannot name the user, and snapshots have
+//! no field for one. So the leader gives the session an ephemeral node whose ACL names the user. It
+//! outlives leaders and restarts, and ends with the session. Its parent is the configuration's
+//! node, because that is the only one which always exists and which clients cannot change.
 
 use super::{Prep, WriteRequest};
 use crate::proto::client::{CreateMode, CreateRequest, OpCode, Request};
@@ -59,7 +60,8 @@ fn record(first: &WriteRequest, path: String, user: &Id) -> WriteRequest {
     }
 }
 
-/// The permission that marks the user. It allows nothing, because an ephemeral node has no children.
+/// The permission that marks the user. It allows nothing, because an ephemeral node has no
+/// children.
 const MARK: i32 = perms::DELETE;
 
 /// Stands in place of the client's number for a request. No client counts down to it.

@@ -1,5 +1,5 @@
-//! ClickHouse's checks and removals (docs/reference/protocol.md §1.12). A removal becomes a list of deletes, which
-//! [`flatten`] puts into the multi around it.
+//! ClickHouse's checks and removals (docs/reference/protocol.md §1.12). A removal becomes a list of
+//! deletes, which [`flatten`] puts into the multi around it.
 
 use std::collections::BTreeSet;
 
@@ -66,7 +66,8 @@ impl Check<'_> {
         Ok(Txn::Check { path, version })
     }
 
-    /// Each node needs the rights of its own `delete`. The caller undoes the earlier ones if that fails.
+    /// Each node needs the rights of its own `delete`. The caller undoes the earlier ones if that
+    /// fails.
     pub(super) fn remove_recursive(&mut self, top: &str, limit: u32) -> Result<Txn, ErrorCode> {
         super::delete::deletable(top)?;
         if let Some(parent) = self.node(path::parent(top)) {
@@ -77,7 +78,8 @@ impl Check<'_> {
         deletes.collect::<Result<_, _>>().map(Txn::Multi)
     }
 
-    /// The paths at and below `top` once all proposals are applied. Fails with "not empty" if they are too many.
+    /// The paths at and below `top` once all proposals are applied. Fails with "not empty" if they
+    /// are too many.
     fn subtree(&mut self, top: &str, limit: usize) -> Result<BTreeSet<String>, ErrorCode> {
         let (mut found, mut waiting) = (BTreeSet::new(), vec![top.to_owned()]);
         // The top, and the children of all that are found.
@@ -110,7 +112,8 @@ impl Check<'_> {
         Ok(found)
     }
 
-    /// Limits both the work for a request and the size of its transaction, which Apache's servers must accept.
+    /// Limits both the work for a request and the size of its transaction, which Apache's servers
+    /// must accept.
     fn spend(&mut self, bytes: usize) -> Result<(), ErrorCode> {
         self.added_bytes = self
             .added_bytes
@@ -120,7 +123,8 @@ impl Check<'_> {
     }
 }
 
-/// Replaces each list of deletes by its record and its members. A multi that has failed keeps only the records.
+/// Replaces each list of deletes by its record and its members. A multi that has failed keeps only
+/// the records.
 pub(super) fn flatten(txns: Vec<Txn>) -> Vec<Txn> {
     if !txns.iter().any(|txn| matches!(txn, Txn::Multi(_))) {
         return txns;

@@ -1,4 +1,5 @@
-//! Confinement of writes. The rule itself is in [`replica::confinement`](crate::replica::confinement).
+//! Confinement of writes. The rule itself is in
+//! [`replica::confinement`](crate::replica::confinement).
 
 use super::Check;
 use crate::proto::client::{CreateRequest, Request};
@@ -9,7 +10,8 @@ use crate::replica::confinement::Grants;
 use crate::replica::grant::{Grant, is_grant};
 use crate::zxid::Zxid;
 
-/// The grants after the last proposal that changes one. So no write follows the end of its grant in the history.
+/// The grants after the last proposal that changes one. So no write follows the end of its grant in
+/// the history.
 #[derive(Debug, Default)]
 pub(super) struct ProposedGrants(Option<(Zxid, Grants)>);
 

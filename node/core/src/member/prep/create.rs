@@ -11,7 +11,8 @@ use crate::replica::path;
 use crate::replica::tree::{Owner, TTL_MS_MAX};
 
 impl Check<'_> {
-    /// Makes the checks in the same order as Apache, because the first one that fails is the answer.
+    /// Makes the checks in the same order as Apache, because the first one that fails is the
+    /// answer.
     pub(super) fn create(&mut self, request: CreateRequest) -> Result<Txn, ErrorCode> {
         let mode = self.mode(&request)?;
         if self.is_local && mode.is_ephemeral() {

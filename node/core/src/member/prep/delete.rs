@@ -9,13 +9,13 @@ use crate::proto::txn::Txn;
 use crate::replica::path;
 use crate::replica::tree::Owner;
 
-/// The largest list of a closing session's nodes, in bytes. A session can have more nodes than fit into a packet
-/// between servers: Apache's default limit is 1 MiB.
+/// The largest list of a closing session's nodes, in bytes. A session can have more nodes than fit
+/// into a packet between servers: Apache's default limit is 1 MiB.
 const LISTED_BYTES: usize = 512 * 1024;
 
-/// The longest list of a closing session's nodes, unless more changes are pending.
-/// Recording hundreds of thousands one by one takes longer than
-/// followers wait for the leader's next ping. They would look for another leader, which would start all over.
+/// The longest list of a closing session's nodes, unless more changes are pending. Recording
+/// hundreds of thousands one by one takes longer than followers wait for the leader's next ping.
+/// They would look for another leader, which would start all over.
 pub(crate) const LISTED_NODES: usize = 1000;
 
 pub(super) fn deletable(path: &str) -> Result<(), ErrorCode> {
@@ -45,8 +45,8 @@ impl Check<'_> {
         Ok(Txn::Delete { path })
     }
 
-    /// Checks a request of the leader itself. There is no session, ACL or version to check. A plain empty node passes,
-    /// as in Apache.
+    /// Checks a request of the leader itself. There is no session, ACL or version to check. A plain
+    /// empty node passes, as in Apache.
     pub(super) fn delete_container(&mut self, path: String) -> Result<Txn, ErrorCode> {
         deletable(&path)?;
         let node = self.node(&path).ok_or(ErrorCode::NO_NODE)?;
@@ -61,11 +61,12 @@ impl Check<'_> {
         Ok(Txn::DeleteContainer { path })
     }
 
-    /// Lists the nodes that the session will have when the transaction is applied, including pending changes. If there
-    /// is no list, every server finds the same nodes by their owner.
+    /// Lists the nodes that the session will have when the transaction is applied, including
+    /// pending changes. If there is no list, every server finds the same nodes by their owner.
     pub(super) fn close_session(&mut self) -> Txn {
         let tree = self.replica.tree();
-        // Without a list, all pending changes are examined. They can far outnumber the session's nodes.
+        // Without a list, all pending changes are examined. They can far outnumber the session's
+        // nodes.
         let most = LISTED_NODES.max(self.overlay.len());
         if tree.count_ephemerals(self.session, most + 1) > most {
             self.note_end_of_session();

@@ -1,4 +1,5 @@
-//! The limit on the ephemeral nodes of one session. They are all deleted in one step, during which no server does anything else.
+//! The limit on the ephemeral nodes of one session. They are all deleted in one step, during which
+//! no server does anything else.
 
 use super::Check;
 use crate::limits::{self, Limit};

@@ -1,7 +1,8 @@
 //! Tells those who fill a nearly full tree from those who have added little.
 //!
-//! A session alone does not tell, because a client can have another at any time. So each write also counts for its place in the tree,
-//! on up to three accounts for each name in its path. A write to `/jobs/run-17`, where `/jobs` is old, has these:
+//! A session alone does not tell, because a client can have another at any time. So each write also
+//! counts for its place in the tree, on up to three accounts for each name in its path. A write to
+//! `/jobs/run-17`, where `/jobs` is old, has these:
 //!
 //! | account | shared with | may take of the reserve that is left |
 //! |---|---|---|
@@ -11,12 +12,14 @@
 //! | `/jobs/run-`, whatever its digits are | `/jobs/run-18` | 1/7 |
 //! | `/jobs/run-17` | | 1/8 |
 //!
-//! The narrower an account, the earlier it ends. So a runaway is stopped before the accounts that it shares with its neighbours.
-//! And each may only take a fraction of what is left, as the queues of a network switch share its buffer. So something is left however
-//! many run away, and however often a new leader begins with a blank ledger.
+//! The narrower an account, the earlier it ends. So a runaway is stopped before the accounts that
+//! it shares with its neighbours. And each may only take a fraction of what is left, as the queues
+//! of a network switch share its buffer. So something is left however many run away, and however
+//! often a new leader begins with a blank ledger.
 //!
-//! The same holds within a subtree. If half of the share of `/jobs` is used, the accounts that open below it get half of theirs. Otherwise
-//! two runaways there would leave nothing for a third application.
+//! The same holds within a subtree. If half of the share of `/jobs` is used, the accounts that open
+//! below it get half of theirs. Otherwise two runaways there would leave nothing for a third
+//! application.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
@@ -24,10 +27,12 @@ use std::hash::{BuildHasher, Hasher};
 use crate::replica::tree::DataTree;
 use crate::zxid::{SessionId, Zxid};
 
-/// What sessions have added since the tree became nearly full, and what places have got from the reserve.
+/// What sessions have added since the tree became nearly full, and what places have got from the
+/// reserve.
 #[derive(Debug)]
 pub(super) struct Ledger {
-    /// Nodes from this zxid on are new. They open no accounts that would escape those of their parent.
+    /// Nodes from this zxid on are new. They open no accounts that would escape those of their
+    /// parent.
     since: Zxid,
     /// The accounts that have any bytes, by their hash.
     balances: BTreeMap<u64, Balance>,
@@ -38,8 +43,8 @@ pub(super) struct Ledger {
 #[derive(Clone, Copy, Debug, Default)]
 struct Balance {
     bytes: usize,
-    /// The reserve that was left for it at the first charge. If the share shrank with the reserve, a runaway that is stopped would come to
-    /// exceed the accounts of its neighbours, too.
+    /// The reserve that was left for it at the first charge. If the share shrank with the reserve,
+    /// a runaway that is stopped would come to exceed the accounts of its neighbours, too.
     left_then: usize,
 }
 
@@ -71,7 +76,8 @@ impl Ledger {
         }
     }
 
-    /// Begins a request. If there are too many accounts, this drops the smaller half, which stop nobody.
+    /// Begins a request. If there are too many accounts, this drops the smaller half, which stop
+    /// nobody.
     pub(super) fn begin(&mut self) {
         self.undo = Vec::new();
         if self.balances.len() > ACCOUNTS_MAX {

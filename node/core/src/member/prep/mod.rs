@@ -1,7 +1,7 @@
 //! The leader's checks, which turn a request into a transaction that cannot fail, or into an error.
 //!
-//! A request is checked against the committed tree plus all changes that are proposed but not yet applied (the
-//! [`Overlay`]), so proposals can be pipelined. Nothing here changes the tree.
+//! A request is checked against the committed tree plus all changes that are proposed but not yet
+//! applied (the [`Overlay`]), so proposals can be pipelined. Nothing here changes the tree.
 
 pub(crate) mod binding;
 mod click_house;
@@ -60,8 +60,8 @@ pub struct PrepSettings {
     pub multi_operations: usize,
 }
 
-/// A request that only a leader can answer: a write, a `sync`, or the end of a session. It is the same value from the
-/// client's socket to the answer.
+/// A request that only a leader can answer: a write, a `sync`, or the end of a session. It is the
+/// same value from the client's socket to the answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteRequest {
     /// The client's session; 0 for the leader itself.
@@ -140,9 +140,11 @@ pub(crate) struct Check<'a> {
     /// True if only one server knows the session.
     is_local: bool,
     ids: &'a [Id],
-    /// The number of bytes that may still be added to this request: identities in ACLs, and the deletes of recursive removals.
+    /// The number of bytes that may still be added to this request: identities in ACLs, and the
+    /// deletes of recursive removals.
     added_bytes: usize,
-    /// The ACL that was asked for last, with the list that is stored for it: a multi often has thousands with the same.
+    /// The ACL that was asked for last, with the list that is stored for it: a multi often has
+    /// thousands with the same.
     last_acl: Option<(AclList, AclList)>,
     /// ACL checks made so far, by the permissions wanted.
     checked: CheckedAcls<i32>,
@@ -175,9 +177,10 @@ impl Prep {
         self.reached.take()
     }
 
-    /// Up to `most` containers and TTL nodes that may be deleted by now. Those with pending changes are left for a
-    /// later call, because a change may keep them alive. There can be millions of nodes, so each call examines only
-    /// some of them. It also returns where the next call should begin, or `None` if it has reached the end.
+    /// Up to `most` containers and TTL nodes that may be deleted by now. Those with pending changes
+    /// are left for a later call, because a change may keep them alive. There can be millions of
+    /// nodes, so each call examines only some of them. It also returns where the next call should
+    /// begin, or `None` if it has reached the end.
     #[must_use]
     pub fn expired(
         &self,
@@ -202,9 +205,10 @@ impl Prep {
         (expired, None)
     }
 
-    /// Turns a request into the transaction to propose. A request that fails becomes a [`Txn::Error`]. If that is
-    /// [`ErrorCode::SESSION_MOVED`], its connection closes without an answer. `owner` is the server that it came through;
-    /// `None` for a request of the leader itself.
+    /// Turns a request into the transaction to propose. A request that fails becomes a
+    /// [`Txn::Error`]. If that is [`ErrorCode::SESSION_MOVED`], its connection closes without an
+    /// answer. `owner` is the server that it came through; `None` for a request of the leader
+    /// itself.
     pub fn prepare(
         &mut self,
         stamp: Stamp,
@@ -510,8 +514,8 @@ impl Check<'_> {
     }
 }
 
-/// The version that follows `version`, if `expected` allows it (−1 allows any). A version is never −1
-/// (docs/reference/protocol.md §2.3).
+/// The version that follows `version`, if `expected` allows it (−1 allows any). A version is never
+/// −1 (docs/reference/protocol.md §2.3).
 pub(crate) fn next_version(version: i32, expected: i32) -> Result<i32, ErrorCode> {
     if expected != -1 && expected != version {
         return Err(ErrorCode::BAD_VERSION);

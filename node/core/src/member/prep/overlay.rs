@@ -47,13 +47,14 @@ pub struct Overlay {
     changes: VecDeque<Change>,
     /// The number of the first one. The others follow without a gap.
     first: u64,
-    /// The number of the last change to each path. A `multi` may change thousands of nodes, so this table is kept small.
+    /// The number of the last change to each path. A `multi` may change thousands of nodes, so this
+    /// table is kept small.
     latest: HashTable<u64>,
-    /// The numbers of the changes to ephemeral nodes, by session. Thousands of sessions may end at once, and each needs
-    /// only its own nodes.
+    /// The numbers of the changes to ephemeral nodes, by session. Thousands of sessions may end at
+    /// once, and each needs only its own nodes.
     ephemerals: BTreeSet<(SessionId, u64)>,
-    /// Sessions whose end is proposed, and with it the deletion of all nodes that the tree still has of them. If there
-    /// are very many, they are not recorded one by one.
+    /// Sessions whose end is proposed, and with it the deletion of all nodes that the tree still
+    /// has of them. If there are very many, they are not recorded one by one.
     ended: BTreeMap<SessionId, Zxid>,
     /// Lists of deleted nodes that only forgotten changes still had.
     unused: UnusedAcls,
@@ -129,7 +130,8 @@ impl Overlay {
             Entry::Occupied(mut latest) => {
                 let before = *latest.get();
                 let change = &mut changes[at(before)];
-                // A `multi` may create thousands of nodes below one parent, and each of them changes the parent.
+                // A `multi` may create thousands of nodes below one parent, and each of them
+                // changes the parent.
                 if change.zxid == zxid && owner_of(change.node.as_ref()) == owner {
                     change.node = node;
                     return;
@@ -216,7 +218,8 @@ impl Overlay {
         }
     }
 
-    /// The ephemeral nodes of a session that proposals create or change. Some of them may be deleted again.
+    /// The ephemeral nodes of a session that proposals create or change. Some of them may be
+    /// deleted again.
     pub fn ephemerals(&self, session: SessionId) -> impl Iterator<Item = &str> {
         let of_session = self.ephemerals.range((session, 0)..=(session, u64::MAX));
         of_session.map(|(_, number)| &*self.change(*number).path)

@@ -1,7 +1,7 @@
 //! Quotas that refuse (docs/reference/protocol.md §2.9).
 //!
-//! Unlike in Apache's server, changes that are not yet applied count, too. Otherwise one `multi`, or writes that do not wait for each
-//! other, could exceed a quota by any amount.
+//! Unlike in Apache's server, changes that are not yet applied count, too. Otherwise one `multi`,
+//! or writes that do not wait for each other, could exceed a quota by any amount.
 
 use super::Check;
 use super::growth::Growth;
@@ -20,7 +20,8 @@ pub(super) enum Unit {
 }
 
 impl Check<'_> {
-    /// Refuses to add these amounts if that exceeds a hard limit. A soft limit counts only where there is no hard one.
+    /// Refuses to add these amounts if that exceeds a hard limit. A soft limit counts only where
+    /// there is no hard one.
     #[inline]
     pub(super) fn check_quota(
         &mut self,

@@ -1,4 +1,5 @@
-//! `reconfig`: a new configuration of the ensemble as a transaction (docs/reference/protocol.md §6.3).
+//! `reconfig`: a new configuration of the ensemble as a transaction (docs/reference/protocol.md
+//! §6.3).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,7 +97,8 @@ fn new_config(
     }
     for item in items(change.joining.as_deref()) {
         let (key, spec) = item.split_once('=').ok_or(bad)?;
-        // Apache reads only the number, and scripts rely on that: some send a literal `\n` before `server.N`.
+        // Apache reads only the number, and scripts rely on that: some send a literal `\n` before
+        // `server.N`.
         let key = format!("server.{}", key.rsplit('.').next().unwrap_or(key).trim());
         let Ok(Some(Line::Server(id, member))) = Line::of(&key, spec.trim()) else {
             return Err(bad);

@@ -12,7 +12,8 @@ use crate::replica::path;
 use crate::replica::tree::Owner;
 
 impl Check<'_> {
-    /// The administrator's rights were checked when the restore began. So neither ACLs nor quotas count.
+    /// The administrator's rights were checked when the restore began. So neither ACLs nor quotas
+    /// count.
     pub(super) fn restore(&mut self, path: String, step: Restore) -> Result<Txn, ErrorCode> {
         (self.settings.skip_acl, self.settings.enforce_quota) = (true, false);
         self.whole(|it| it.restore_step(path, step))
@@ -59,7 +60,8 @@ impl Check<'_> {
         (node.acl == *acl).then_some(node).ok_or(ErrorCode::NO_AUTH)
     }
 
-    /// Only a creation changes the number. So this creates a child and deletes it, in one transaction.
+    /// Only a creation changes the number. So this creates a child and deletes it, in one
+    /// transaction.
     fn raise_sequence(&mut self, parent: &str, next: i32) -> Result<Txn, ErrorCode> {
         let node = self.node(parent).ok_or(ErrorCode::NO_NODE)?;
         if !(0..next).contains(&node.stat.cversion) {
@@ -90,7 +92,8 @@ impl Check<'_> {
         })
     }
 
-    /// Changes the stat that the rest of this check sees. A version that is one less here comes out right in the transaction.
+    /// Changes the stat that the rest of this check sees. A version that is one less here comes out
+    /// right in the transaction.
     fn pretend(
         &mut self,
         path: &str,
@@ -102,7 +105,8 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Exempts a list from [`fix_up`](Self::fix_up). It may have a scheme that only the snapshot's server knew.
+    /// Exempts a list from [`fix_up`](Self::fix_up). It may have a scheme that only the snapshot's
+    /// server knew.
     fn take_as_stored(&mut self, acl: &AclList) {
         self.last_acl = Some((acl.clone(), acl.clone()));
     }

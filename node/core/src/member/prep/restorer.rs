@@ -1,4 +1,5 @@
-//! The one restore that may run under a leader. Its steps rest on a comparison, which another restore would make wrong.
+//! The one restore that may run under a leader. Its steps rest on a comparison, which another
+//! restore would make wrong.
 
 use super::WriteRequest;
 use crate::member::session::SessionTracker;
@@ -43,7 +44,8 @@ impl Restorer {
                 }
             }
             _ if is_own => {}
-            // This is the AdminServer's rule. The client port lets only the superuser's steps through.
+            // This is the AdminServer's rule. The client port lets only the superuser's steps
+            // through.
             Restore::Begin if !replica.gives_all_rights(&request.ids) => {
                 return Err(ErrorCode::NO_AUTH);
             }

@@ -1,6 +1,8 @@
-//! Refuses writes that would make the tree too large for a voter's memory (docs/reference/memory.md).
+//! Refuses writes that would make the tree too large for a voter's memory
+//! (docs/reference/memory.md).
 //!
-//! A request is judged as a whole, so a `multi` that deletes as much as it creates passes. Growth ends at these sizes:
+//! A request is judged as a whole, so a `multi` that deletes as much as it creates passes. Growth
+//! ends at these sizes:
 //!
 //! ```text
 //! limit                  any write
@@ -9,8 +11,9 @@
 //! limit + 3 reserves     small writes of those who have added little: see the [`Ledger`]
 //! ```
 //!
-//! A limit can be lowered below the tree's size. So beyond all that, locks pass while all of them together take less than one reserve. These ends
-//! follow from the tree and its limit alone: no new leader and no new limit renews a reserve.
+//! A limit can be lowered below the tree's size. So beyond all that, locks pass while all of them
+//! together take less than one reserve. These ends follow from the tree and its limit alone: no new
+//! leader and no new limit renews a reserve.
 
 use std::collections::VecDeque;
 
@@ -27,7 +30,8 @@ use crate::replica::tree::Owner;
 use crate::replica::tree::memory::{EXTRA_BYTES, acl_bytes, extra_bytes, is_plain, node_bytes};
 use crate::zxid::Zxid;
 
-/// Every client library knows this code. `QuotaExceeded` would say more, but older libraries lose their connection over it.
+/// Every client library knows this code. `QuotaExceeded` would say more, but older libraries lose
+/// their connection over it.
 pub(super) const NO_ROOM: ErrorCode = ErrorCode::SYSTEM_ERROR;
 
 /// The room that is left for the tree.
@@ -99,7 +103,8 @@ impl Check<'_> {
         self.count(-bytes.cast_signed(), owner != Owner::Nobody);
     }
 
-    /// Counts that a node with this stat gets a child or another ACL. The first of those takes memory for good.
+    /// Counts that a node with this stat gets a child or another ACL. The first of those takes
+    /// memory for good.
     pub(super) fn count_extra(&mut self, stat: &StatPersisted) {
         if is_plain(stat) && !mutant!(ExtraFieldsAreFree) {
             self.count(EXTRA_BYTES.cast_signed(), false);
@@ -140,7 +145,8 @@ impl Check<'_> {
         self.demand.owned += bytes * isize::from(is_owned);
     }
 
-    /// Takes room for the operations of a request, each with its demand. The error is the position of one that does not fit.
+    /// Takes room for the operations of a request, each with its demand. The error is the position
+    /// of one that does not fit.
     #[inline]
     pub(super) fn take_room(&mut self, txns: &[Txn], demands: &[Demand]) -> Result<(), usize> {
         match self.room.limit {
@@ -197,7 +203,8 @@ impl Check<'_> {
         };
         let ledger = self.room.ledger.get_or_insert_with(|| Ledger::new(zxid));
         ledger.begin();
-        // Deletes come first. Then those with the least claim, so that no other takes the room that they have.
+        // Deletes come first. Then those with the least claim, so that no other takes the room that
+        // they have.
         let mut order = Vec::from_iter((0..demands.len()).filter(|at| demands[*at].bytes != 0));
         order.sort_by_key(|at| {
             let Demand { bytes, claim, .. } = demands[*at];
@@ -248,7 +255,8 @@ impl Tally {
         let reserve = budget::reserve(self.limit);
         let (bytes, owned) = (demand.bytes.unsigned_abs(), demand.owned.unsigned_abs());
         if demand.bytes < 0 {
-            // Otherwise a `multi` could swap each lock for lasting data, and the next lock would find the reserve free again.
+            // Otherwise a `multi` could swap each lock for lasting data, and the next lock would
+            // find the reserve free again.
             let is_bound = self.used > self.limit + reserve && !mutant!(LocksBecomeData);
             let bound = if is_bound { owned.min(bytes) } else { 0 };
             self.freed_for_owned += bound;
@@ -265,7 +273,8 @@ impl Tally {
         let above = match demand.claim {
             _ if is_modest => RESERVES * reserve,
             Claim::Lock => 2 * reserve,
-            // Containers belong to no session, so only this keeps one client from taking the room of all locks.
+            // Containers belong to no session, so only this keeps one client from taking the room
+            // of all locks.
             Claim::Container => 3 * reserve / 2,
             Claim::None => 0,
         };

@@ -1,7 +1,9 @@
-//! Candidates that a server does not vote for, for a while: those that it has given up, and leaders that it has lost.
+//! Candidates that a server does not vote for, for a while: those that it has given up, and leaders
+//! that it has lost.
 //!
-//! Without such bans, servers that do not all reach each other would insist on different candidates for ever. Bans only delay
-//! votes. They never make a server vote for a history that is older than its own.
+//! Without such bans, servers that do not all reach each other would insist on different candidates
+//! for ever. Bans only delay votes. They never make a server vote for a history that is older than
+//! its own.
 
 use std::hash::BuildHasher;
 
@@ -41,8 +43,9 @@ impl Election {
 
     /// Adjusts the bans when another server changes its vote from `old` to `new`.
     ///
-    /// If it returns to a candidate that this server has given up, both try that one again. Otherwise servers that all need each
-    /// other would return in turn, and give up before the next one comes.
+    /// If it returns to a candidate that this server has given up, both try that one again.
+    /// Otherwise servers that all need each other would return in turn, and give up before the next
+    /// one comes.
     pub(super) fn note_change(&mut self, cx: &Context<'_>, old: Option<Vote>, new: Vote) {
         if old < Some(new) {
             self.given_up.remove(&new.leader);
@@ -56,8 +59,9 @@ impl Election {
         }
     }
 
-    /// How long a candidate stays given up: long enough to try the next ones. After some changes this varies from server to server
-    /// and from time to time, because servers that keep the same rhythm may miss each other for ever.
+    /// How long a candidate stays given up: long enough to try the next ones. After some changes
+    /// this varies from server to server and from time to time, because servers that keep the same
+    /// rhythm may miss each other for ever.
     fn ban_ms(&self, now: Time, local: &Local) -> u64 {
         let ms = local.timing.avoid_ms * self.slowdown();
         let chance = Seed::default().hash_one((now.0, local.my_id.0));
@@ -67,12 +71,14 @@ impl Election {
         }
     }
 
-    /// The factor for waits and bans. It doubles with every third candidate that this server gives up.
+    /// The factor for waits and bans. It doubles with every third candidate that this server gives
+    /// up.
     fn slowdown(&self) -> u64 {
         1 << (self.changes_of_mind / 3).min(4)
     }
 
-    /// True if a candidate has voted for nobody, and not for itself since. Votes for it may still go round among the others.
+    /// True if a candidate has voted for nobody, and not for itself since. Votes for it may still
+    /// go round among the others.
     pub(super) fn has_withdrawn(&self, local: &Local, id: ServerId) -> bool {
         match self.received.get(&id) {
             Some(heard) => self.withdrawn.contains(&id) && heard.vote.leader != id,
@@ -80,7 +86,8 @@ impl Election {
         }
     }
 
-    /// When to try lost leaders again at the latest: all servers in reach are looking for a leader, and find no other one.
+    /// When to try lost leaders again at the latest: all servers in reach are looking for a leader,
+    /// and find no other one.
     fn stops_avoiding_at(&self, local: &Local) -> Option<Time> {
         let looks = |id| {
             self.received
@@ -95,8 +102,8 @@ impl Election {
             .then(|| self.quiet_since.after(2 * local.timing.avoid_ms))
     }
 
-    /// Lets expired bans lapse. That restarts the quiet period; otherwise two servers that had given each other up
-    /// would keep swapping votes.
+    /// Lets expired bans lapse. That restarts the quiet period; otherwise two servers that had
+    /// given each other up would keep swapping votes.
     fn expire_bans(&mut self, now: Time, local: &mut Local) {
         let known = |e: &Self, l: &Local| e.given_up.len() + l.avoided.len();
         let before = known(self, local);
@@ -110,8 +117,8 @@ impl Election {
         }
     }
 
-    /// Lifts the ban on a candidate that has reached a quorum after all. Otherwise two servers waiting for each other's
-    /// vote would change theirs on every message.
+    /// Lifts the ban on a candidate that has reached a quorum after all. Otherwise two servers
+    /// waiting for each other's vote would change theirs on every message.
     pub(super) fn unban_winners(&mut self, local: &Local) {
         let others = self.others().map(|(_, vote)| vote);
         let with_quorum: Vec<ServerId> = others
@@ -124,11 +131,12 @@ impl Election {
         }
     }
 
-    /// When to abandon our candidate: it has no quorum, votes have stopped changing, and there is another one to back.
-    /// The server with the best candidate moves first; the rest wait three times as long, so that it can join them.
+    /// When to abandon our candidate: it has no quorum, votes have stopped changing, and there is
+    /// another one to back. The server with the best candidate moves first; the rest wait three
+    /// times as long, so that it can join them.
     ///
-    /// After some changes, all wait longer. Otherwise they could go on giving up the same candidates in turn, and never back
-    /// one at the same time.
+    /// After some changes, all wait longer. Otherwise they could go on giving up the same
+    /// candidates in turn, and never back one at the same time.
     fn gives_up_at(&self, now: Time, local: &Local) -> Option<Time> {
         if local.is_barred()
             || self.proposal.leader == Vote::NOBODY
@@ -143,9 +151,9 @@ impl Election {
         Some(self.quiet_since.after(ms))
     }
 
-    /// True if there is someone else to back: another candidate that has a vote, or this server itself if a peer
-    /// insists on a candidate that we may not elect. That peer may not know yet, for example, that the better candidate
-    /// has a vote.
+    /// True if there is someone else to back: another candidate that has a vote, or this server
+    /// itself if a peer insists on a candidate that we may not elect. That peer may not know yet,
+    /// for example, that the better candidate has a vote.
     fn has_alternative(&self, now: Time, local: &Local) -> bool {
         let id = self.proposal.leader;
         let is_other = |vote: Vote| ![id, Vote::NOBODY].contains(&vote.leader);

@@ -1,14 +1,16 @@
-//! Fast leader election (docs/reference/protocol.md §3.2–§3.5). Each server votes, and switches to any better vote that it hears
-//! of, until a quorum has the same vote.
+//! Fast leader election (docs/reference/protocol.md §3.2–§3.5). Each server votes, and switches to
+//! any better vote that it hears of, until a quorum has the same vote.
 //!
-//! The messages are Apache's, but two changes make it faster. When every reachable voter has the same vote, nothing
-//! better can come, and the election ends at once. And a server that hears a vote from one that cannot know its own
-//! answers immediately, instead of waiting for the next resend.
+//! The messages are Apache's, but two changes make it faster. When every reachable voter has the
+//! same vote, nothing better can come, and the election ends at once. And a server that hears a
+//! vote from one that cannot know its own answers immediately, instead of waiting for the next
+//! resend.
 //!
-//! More rules make it end when some servers cannot reach each other. Votes are passed on, so a server may hear of
-//! candidates that it could not follow. It votes only for servers it has a connection to, and for no leader that it has
-//! just lost. And it gives up a candidate that has no quorum, once votes have stopped changing, for another that has
-//! votes (`bans`). A server that reaches no quorum does not stand. All rules are local: the other servers need not share them.
+//! More rules make it end when some servers cannot reach each other. Votes are passed on, so a
+//! server may hear of candidates that it could not follow. It votes only for servers it has a
+//! connection to, and for no leader that it has just lost. And it gives up a candidate that has no
+//! quorum, once votes have stopped changing, for another that has votes (`bans`). A server that
+//! reaches no quorum does not stand. All rules are local: the other servers need not share them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,17 +58,20 @@ pub(crate) struct Election {
     decide_at: Option<Time>,
     /// Until this time, this server does not stand for election.
     abstain_until: Option<Time>,
-    /// Nor does it before this time, while it reaches the voter that the last leader has handed over to.
+    /// Nor does it before this time, while it reaches the voter that the last leader has handed
+    /// over to.
     successor: Option<(ServerId, Time)>,
     /// By this time, connections to the others have come up if they can.
     connected_by: Time,
-    /// True if this server reaches no quorum of servers that may vote. It does not stand for election then, because it would only take votes from others.
+    /// True if this server reaches no quorum of servers that may vote. It does not stand for
+    /// election then, because it would only take votes from others.
     is_cut_off: bool,
     /// Other servers that do not stand for election in this round.
     withdrawn: BTreeSet<ServerId>,
     /// When a known vote of this round last changed.
     quiet_since: Time,
-    /// Candidates that got no quorum, each with the time until which this server does not vote for it.
+    /// Candidates that got no quorum, each with the time until which this server does not vote for
+    /// it.
     given_up: BTreeMap<ServerId, Time>,
     /// How often this server has given up a candidate.
     changes_of_mind: u32,
@@ -75,8 +80,9 @@ pub(crate) struct Election {
 }
 
 impl Election {
-    /// Starts the next round. Until `abstain_until`, this server is no candidate: it votes for nobody, with its own
-    /// history, and so accepts only candidates that have at least the same history.
+    /// Starts the next round. Until `abstain_until`, this server is no candidate: it votes for
+    /// nobody, with its own history, and so accepts only candidates that have at least the same
+    /// history.
     pub(crate) fn start(
         cx: &mut Context<'_>,
         abstain_until: Option<Time>,
@@ -138,8 +144,8 @@ impl Election {
         .fold(self.resend_at, Time::min)
     }
 
-    /// This process was suspended. Restarts the waiting times, so that messages which arrived meanwhile are read before
-    /// anything is decided.
+    /// This process was suspended. Restarts the waiting times, so that messages which arrived
+    /// meanwhile are read before anything is decided.
     pub(crate) fn extend_deadlines(&mut self, now: Time, local: &Local) {
         self.quiet_since = now;
         if let Some(at) = &mut self.decide_at {
@@ -195,7 +201,8 @@ impl Election {
         self.decide(cx.now, cx.local)
     }
 
-    /// Handles a voter's message. `is_first` is true for the first one on a connection, which may be old.
+    /// Handles a voter's message. `is_first` is true for the first one on a connection, which may
+    /// be old.
     pub(crate) fn notification(
         &mut self,
         cx: &mut Context<'_>,
@@ -241,7 +248,8 @@ impl Election {
         }
     }
 
-    /// Handles a vote while this server must not vote itself. All that matters then is if the others have a history.
+    /// Handles a vote while this server must not vote itself. All that matters then is if the
+    /// others have a history.
     fn hear_while_barred(
         &mut self,
         cx: &mut Context<'_>,
@@ -251,8 +259,8 @@ impl Election {
         match word {
             HistoryNews::Empty => {}
             HistoryNews::PerhapsEmpty => {
-                // The sender answers this in any case: if it is looking for a leader, because our round is older; if it
-                // has one, because it answers every server that is looking.
+                // The sender answers this in any case: if it is looking for a leader, because our
+                // round is older; if it has one, because it answers every server that is looking.
                 self.request_vote(cx, from);
                 return None;
             }
@@ -279,7 +287,8 @@ impl Election {
         // A server that does not stand for election has no candidate, but it must hear of ours.
         let candidate = cx.local.configs.is_voter(heard.vote.leader) && heard.vote.zxid.0 != -1;
         if heard.round < self.round {
-            // A voter answers every server without a vote, so if we answered too, that would never end.
+            // A voter answers every server without a vote, so if we answered too, that would never
+            // end.
             if !cx.local.only_observes() || mutant!(VotesForEver) {
                 self.send_vote(cx, from);
             }
@@ -318,7 +327,8 @@ impl Election {
         self.decide(cx.now, cx.local)
     }
 
-    /// Switches to the best vote that this server may give, and sends it to all. Returns true if the vote changed.
+    /// Switches to the best vote that this server may give, and sends it to all. Returns true if
+    /// the vote changed.
     fn reconsider(&mut self, cx: &mut Context<'_>) -> bool {
         self.successor
             .take_if(|(id, until)| *until <= cx.now || !cx.local.reaches(*id));
@@ -353,8 +363,8 @@ impl Election {
             .unwrap_or(self.own)
     }
 
-    /// The votes of others in this round. They include servers that have elected a leader already: those may need this
-    /// server's vote to continue.
+    /// The votes of others in this round. They include servers that have elected a leader already:
+    /// those may need this server's vote to continue.
     fn others(&self) -> impl Iterator<Item = (ServerId, Vote)> {
         self.received.iter().map(|(id, heard)| (*id, heard.vote))
     }
@@ -392,8 +402,8 @@ impl Election {
             .is_quorum(|id| id == local.my_id || (votes(id) && local.reaches(id)))
     }
 
-    /// Handles the vote of a server that has a leader. Joins that leader if a quorum follows it and it confirms that it
-    /// leads.
+    /// Handles the vote of a server that has a leader. Joins that leader if a quorum follows it and
+    /// it confirms that it leads.
     fn hear_settled(
         &mut self,
         cx: &mut Context<'_>,
@@ -434,10 +444,12 @@ impl Election {
         None
     }
 
-    /// True if another server has had this one's vote in this round. If it says that it leads, it has counted a quorum, which
-    /// this server may be unable to see. For example, servers 1 and 2 of five have elected server 3, but do not reach each other.
+    /// True if another server has had this one's vote in this round. If it says that it leads, it
+    /// has counted a quorum, which this server may be unable to see. For example, servers 1 and 2
+    /// of five have elected server 3, but do not reach each other.
     ///
-    /// A vote counts here only after a while. Until then, this server may still hear of a leader that is established.
+    /// A vote counts here only after a while. Until then, this server may still hear of a leader
+    /// that is established.
     fn has_backed(&self, now: Time, local: &Local, vote: Vote) -> bool {
         let is_quiet = self.quiet_since.after(local.timing.give_up_ms) <= now;
         let had_vote =
@@ -445,7 +457,8 @@ impl Election {
         had_vote && vote.leader != local.my_id && !local.only_observes()
     }
 
-    /// True if enough servers agree to join their leader. This one counts, because the leader may lack only its vote.
+    /// True if enough servers agree to join their leader. This one counts, because the leader may
+    /// lack only its vote.
     fn suffices(&self, local: &Local, heard: &Heard, agrees: impl Fn(ServerId) -> bool) -> bool {
         if heard.vote.leader == local.my_id {
             local.configs.is_quorum(agrees)
@@ -488,8 +501,8 @@ impl Election {
         }
     }
 
-    /// Ends the election if a quorum has the same vote as this server: at once if every reachable voter has it,
-    /// otherwise after a wait.
+    /// Ends the election if a quorum has the same vote as this server: at once if every reachable
+    /// voter has it, otherwise after a wait.
     fn decide(&mut self, now: Time, local: &Local) -> Option<Elected> {
         // Do not count unreachable servers: they cannot join this server under the same leader.
         let agrees = |id: ServerId| {
@@ -520,9 +533,9 @@ impl Election {
         None
     }
 
-    /// Answers a server without a vote, but does not repeat an answer given a moment ago. Apache's servers answer each
-    /// vote from an earlier round at once, so the exchange would never stop. The other server asks again when its
-    /// resend interval is over.
+    /// Answers a server without a vote, but does not repeat an answer given a moment ago. Apache's
+    /// servers answer each vote from an earlier round at once, so the exchange would never stop.
+    /// The other server asks again when its resend interval is over.
     pub(crate) fn answer(&mut self, cx: &mut Context<'_>, to: ServerId) {
         self.answered.retain(|_, (until, ..)| cx.now < *until);
         let reply = (self.proposal, self.round);
@@ -561,8 +574,8 @@ impl Election {
     }
 }
 
-/// True if a vote of this round supports the vote of a server that has a leader. Between two servers that have one,
-/// only the leaders are compared.
+/// True if a vote of this round supports the vote of a server that has a leader. Between two
+/// servers that have one, only the leaders are compared.
 fn agree_in_round(counted: &Heard, heard: &Heard) -> bool {
     if counted.state == PeerState::Looking {
         return counted.vote == heard.vote && counted.round == heard.round;

@@ -2,8 +2,8 @@
 
 use crate::zxid::{Epoch, ServerId, Zxid};
 
-/// A server's choice of leader. The greater vote is better: first the newer history, then the greater id. The order of
-/// the fields is the rule.
+/// A server's choice of leader. The greater vote is better: first the newer history, then the
+/// greater id. The order of the fields is the rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Vote {
     /// The epoch of the candidate's history.

@@ -1,12 +1,13 @@
 //! Decides if a server's own history is complete, so that the server may vote.
 //!
-//! A quorum can commit a transaction only because each member remembers what it acknowledged. Suppose servers 1 and 2
-//! have acknowledged a write that server 3 lacks, and server 1 loses its disk. If it still voted, servers 1 and 3 could
-//! form a quorum that does not have the write. So a server that has lost data takes part like an observer, until a
-//! leader that was elected without its vote has sent it everything.
+//! A quorum can commit a transaction only because each member remembers what it acknowledged.
+//! Suppose servers 1 and 2 have acknowledged a write that server 3 lacks, and server 1 loses its
+//! disk. If it still voted, servers 1 and 3 could form a quorum that does not have the write. So a
+//! server that has lost data takes part like an observer, until a leader that was elected without
+//! its vote has sent it everything.
 //!
-//! An empty disk may belong to a new server or to one that lost its data. It counts as new only when every voter is
-//! empty, because then there is nothing to lose.
+//! An empty disk may belong to a new server or to one that lost its data. It counts as new only
+//! when every voter is empty, because then there is nothing to lose.
 
 use std::collections::BTreeSet;
 
@@ -78,20 +79,24 @@ impl Local {
         self.history_state == HistoryState::Whole
     }
 
-    /// True if another voter has said on its current connection that it has lost its disk. An observer that is about to get a vote
-    /// says the same, but it backs a candidate as soon as it hears of one.
+    /// True if another voter has said on its current connection that it has lost its disk. An
+    /// observer that is about to get a vote says the same, but it backs a candidate as soon as it
+    /// hears of one.
     pub(crate) fn has_lost_its_vote(&self, id: ServerId) -> bool {
         self.still_forgetful.contains(&id) && self.configs.committed().is_voter(id)
     }
 
-    /// True if no leader relies on a promise that this server has forgotten, except perhaps `leader`, which it follows now.
+    /// True if no leader relies on a promise that this server has forgotten, except perhaps
+    /// `leader`, which it follows now.
     ///
-    /// For example, server 1 has promised server 5 to follow epoch 2, and loses its disk. Server 4 leads epoch 1. If server 1
-    /// acknowledged its writes, server 5 could still win with an epoch 2 that lacks them. So server 1 waits until server 5 says
-    /// that it neither leads nor has begun a later epoch, or for proof that it has not.
+    /// For example, server 1 has promised server 5 to follow epoch 2, and loses its disk. Server 4
+    /// leads epoch 1. If server 1 acknowledged its writes, server 5 could still win with an epoch 2
+    /// that lacks them. So server 1 waits until server 5 says that it neither leads nor has begun a
+    /// later epoch, or for proof that it has not.
     ///
-    /// A server that has lost its own disk, too, cannot say that. But then it wants to lead no more, and a quorum that still follows
-    /// `leader` knows of no later epoch. A new ensemble often begins like that: with a quorum, and others that come a moment later.
+    /// A server that has lost its own disk, too, cannot say that. But then it wants to lead no
+    /// more, and a quorum that still follows `leader` knows of no later epoch. A new ensemble often
+    /// begins like that: with a quorum, and others that come a moment later.
     fn is_free(&self, leader: Option<ServerId>) -> bool {
         let voters = self.configs.voters();
         let forgets = |id: &ServerId| self.forgetful.contains(id);
@@ -107,11 +112,12 @@ impl Local {
         id == leader || word.is_some_and(|word| word.follows == Some(leader))
     }
 
-    /// True if this voter is `leader`, or has said that it neither leads nor has a later epoch. If it follows another leader, it
-    /// may still begin that one's epoch, even if that leader is dead.
+    /// True if this voter is `leader`, or has said that it neither leads nor has a later epoch. If
+    /// it follows another leader, it may still begin that one's epoch, even if that leader is dead.
     ///
-    /// It must also know that the last reconfiguration is committed. Otherwise it may still follow a candidate that the
-    /// reconfiguration removed from the voters, and this server asks only voters.
+    /// It must also know that the last reconfiguration is committed. Otherwise it may still follow
+    /// a candidate that the reconfiguration removed from the voters, and this server asks only
+    /// voters.
     fn needs_no_promise(&self, id: ServerId, leader: Option<ServerId>) -> bool {
         let version = self.configs.committed().version;
         let is_bound = |word: &Word| {
@@ -122,12 +128,14 @@ impl Local {
         leader == Some(id) || self.not_leading.get(&id).is_some_and(is_bound)
     }
 
-    /// True if there may be former voters. One of them may have begun a later epoch, and may get a vote again.
+    /// True if there may be former voters. One of them may have begun a later epoch, and may get a
+    /// vote again.
     fn was_reconfigured(&self) -> bool {
         self.reconfig_enabled && self.configs.committed().version.counter() != 0
     }
 
-    /// Notes what a server says about its role. `is_first` is true for the first message on a connection, which may be old.
+    /// Notes what a server says about its role. `is_first` is true for the first message on a
+    /// connection, which may be old.
     pub(crate) fn note_role(&mut self, from: ServerId, n: &Notification, is_first: bool) {
         // A server that has lost its own disk may have forgotten a later epoch.
         let forgets =
@@ -174,12 +182,14 @@ impl Local {
         }
     }
 
-    /// True if this server has only what it wrote as a standalone server, and the candidate's ensemble has had a leader.
-    /// The ensemble must not count on its vote: it may stand in for a lost server and never have been a member.
+    /// True if this server has only what it wrote as a standalone server, and the candidate's
+    /// ensemble has had a leader. The ensemble must not count on its vote: it may stand in for a
+    /// lost server and never have been a member.
     ///
-    /// A promise alone does not make it one. But the ensemble may have begun with this server's data, just before a crash.
-    /// Then the candidate has that data, and nobody has anything of a later epoch. All standalone servers use the same zxids, so
-    /// every other voter must confirm that: it has no vote, or it `has_no_more` than the candidate.
+    /// A promise alone does not make it one. But the ensemble may have begun with this server's
+    /// data, just before a crash. Then the candidate has that data, and nobody has anything of a
+    /// later epoch. All standalone servers use the same zxids, so every other voter must confirm
+    /// that: it has no vote, or it `has_no_more` than the candidate.
     pub(crate) fn is_stranger_to(
         &self,
         vote: Vote,
@@ -215,11 +225,12 @@ impl Local {
         }
     }
 
-    /// Notes what a vote tells about its sender's history. This is remembered across elections, until the sender says
-    /// otherwise.
+    /// Notes what a vote tells about its sender's history. This is remembered across elections,
+    /// until the sender says otherwise.
     ///
-    /// The first message on a connection may be old: Apache's servers start each connection by resending their last
-    /// message, which may date from before they had a leader. So it only prompts us to ask again.
+    /// The first message on a connection may be old: Apache's servers start each connection by
+    /// resending their last message, which may date from before they had a leader. So it only
+    /// prompts us to ask again.
     pub(crate) fn note_history(
         &mut self,
         from: ServerId,
@@ -249,9 +260,10 @@ impl Local {
         }
     }
 
-    /// Called now and then while `leader` serves this server. Restores the vote once the full history is durable here and no
-    /// forgotten promise can still matter. `has_quorum` is true if the leader had a quorum without this server after `votes_from`.
-    /// Nobody in that quorum has promised to follow a later epoch, so none can have begun.
+    /// Called now and then while `leader` serves this server. Restores the vote once the full
+    /// history is durable here and no forgotten promise can still matter. `has_quorum` is true if
+    /// the leader had a quorum without this server after `votes_from`. Nobody in that quorum has
+    /// promised to follow a later epoch, so none can have begun.
     pub(crate) fn restore_by_leader(
         &mut self,
         now: Time,
@@ -260,7 +272,8 @@ impl Local {
     ) {
         let is_free = self.is_restored && self.is_free(Some(leader));
         if is_free {
-            // A former voter gets no more promises. Only the leader's quorum shows that it has too few.
+            // A former voter gets no more promises. Only the leader's quorum shows that it has too
+            // few.
             self.votes_from = self.votes_from.min(now);
         }
         if is_free && !self.was_reconfigured() || self.is_restored && has_quorum {
@@ -269,10 +282,11 @@ impl Local {
         self.ask_for_roles(now, leader, effects);
     }
 
-    /// Restores the vote of a server that has lost its leader, if the others have said in the meantime that no forgotten promise
-    /// matters. Returns true if the vote was restored just now.
+    /// Restores the vote of a server that has lost its leader, if the others have said in the
+    /// meantime that no forgotten promise matters. Returns true if the vote was restored just now.
     pub(crate) fn restore_without_leader(&mut self, effects: &mut Effects) -> bool {
-        // The others cannot vouch for former voters. If they can elect a leader themselves, wait for its proof.
+        // The others cannot vouch for former voters. If they can elect a leader themselves, wait
+        // for its proof.
         let waits = self.was_reconfigured() && self.configs.is_quorum(|id| id != self.my_id);
         let becomes = !self.is_whole() && self.is_restored && !waits && self.is_free(None);
         if becomes {
@@ -288,20 +302,24 @@ impl Local {
         }
     }
 
-    /// True if this server has followed or led a later epoch than the sender, which says that it leads.
+    /// True if this server has followed or led a later epoch than the sender, which says that it
+    /// leads.
     ///
-    /// Normally that leader soon starts a newer epoch or gives up, because a quorum has promised not to follow it. If
-    /// it does neither, the others have forgotten their promise: see [`is_overruled_by`](Self::is_overruled_by).
+    /// Normally that leader soon starts a newer epoch or gives up, because a quorum has promised
+    /// not to follow it. If it does neither, the others have forgotten their promise: see
+    /// [`is_overruled_by`](Self::is_overruled_by).
     pub(crate) fn is_ahead_of(&self, leader: &Notification) -> bool {
         let has_history = self.is_whole() || self.older_leader.is_some();
         let is_voter = self.configs.is_voter(self.my_id);
         has_history && is_voter && leader.peer_epoch < self.current_epoch
     }
 
-    /// True if such a leader has led for long, and a quorum follows it. This server's vote could then cost the others what
-    /// they have acknowledged, so it stops voting. Only the administrator can decide whose history counts.
+    /// True if such a leader has led for long, and a quorum follows it. This server's vote could
+    /// then cost the others what they have acknowledged, so it stops voting. Only the administrator
+    /// can decide whose history counts.
     ///
-    /// The leader's word is not enough. A deposed leader that is suspended still says that it leads whenever it wakes for a moment.
+    /// The leader's word is not enough. A deposed leader that is suspended still says that it leads
+    /// whenever it wakes for a moment.
     pub(crate) fn is_overruled_by(
         &mut self,
         now: Time,
@@ -313,7 +331,8 @@ impl Local {
             .older_leader
             .filter(|old| (old.0, old.1) == (id, round));
         let (.., since) = *self.older_leader.insert(heard.unwrap_or((id, round, now)));
-        // A leader may take this long to collect promises, and as long again until its history has been taken over.
+        // A leader may take this long to collect promises, and as long again until its history has
+        // been taken over.
         let follows = |voter| self.reaches(voter) && self.follows(voter, id);
         if now < since.after(2 * self.timing.init_ms()) || !self.configs.is_quorum(follows) {
             return false;

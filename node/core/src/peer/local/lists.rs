@@ -1,8 +1,8 @@
 //! Lets servers work together that differ in `reconfigEnabled` (docs/reference/protocol.md §6.2).
 //!
-//! With that key, the first leader gives the list of servers a version. Without it, the version stays as it is. A leader refuses
-//! a learner with a later version than its own, because the voters may have changed. But each vote carries its sender's list, and
-//! so shows if they have.
+//! With that key, the first leader gives the list of servers a version. Without it, the version
+//! stays as it is. A leader refuses a learner with a later version than its own, because the voters
+//! may have changed. But each vote carries its sender's list, and so shows if they have.
 
 use crate::peer::effect::Effects;
 use crate::peer::local::Local;
@@ -15,7 +15,8 @@ use crate::zxid::{ServerId, Zxid};
 #[derive(Debug, Default)]
 pub(crate) struct List {
     text: String,
-    /// How often it has looked for a leader with a list without a version, although this server's has one.
+    /// How often it has looked for a leader with a list without a version, although this server's
+    /// has one.
     ignored: u64,
 }
 
@@ -41,7 +42,8 @@ impl Local {
             .then_some(theirs)
     }
 
-    /// The version that a learner tells its leader. The first version names no reconfiguration, so it can be left out.
+    /// The version that a learner tells its leader. The first version names no reconfiguration, so
+    /// it can be left out.
     pub(crate) fn version_for(&self, leader: ServerId) -> Zxid {
         let version = self.configs.committed().version;
         match self.like_list_of(leader) {
@@ -50,14 +52,16 @@ impl Local {
         }
     }
 
-    /// The list that a learner keeps, because it has a later version which this server will never take.
+    /// The list that a learner keeps, because it has a later version which this server will never
+    /// take.
     pub(crate) fn later_list_of(&self, learner: ServerId) -> Option<QuorumConfig> {
         let is_later = |it: &QuorumConfig| it.version > self.configs.committed().version;
         self.like_list_of(learner)
             .filter(|it| !self.reconfig_enabled && is_later(it))
     }
 
-    /// True if a learner may know of other voters than this server does. Logs that if it will stay so.
+    /// True if a learner may know of other voters than this server does. Logs that if it will stay
+    /// so.
     pub(crate) fn is_behind_list_of(
         &mut self,
         learner: &LearnerInfo,
@@ -77,11 +81,11 @@ impl Local {
         is_behind
     }
 
-    /// The list for a vote to this server: its own, if it ignores ours. Without `reconfigEnabled`, Apache's server begins its
-    /// election again whenever it sees a later version.
+    /// The list for a vote to this server: its own, if it ignores ours. Without `reconfigEnabled`,
+    /// Apache's server begins its election again whenever it sees a later version.
     ///
-    /// After a reconfiguration, only a server that has a leader does that. It also offers its list again now and then, in case
-    /// that was only lost.
+    /// After a reconfiguration, only a server that has a leader does that. It also offers its list
+    /// again now and then, in case that was only lost.
     pub(super) fn list_for(&self, to: ServerId, state: PeerState) -> &str {
         let is_unwanted = |list: &&List| {
             list.ignored > OFFERS

@@ -1,4 +1,5 @@
-//! State that a peer keeps in every role: its identity, epochs, configurations, history and last vote.
+//! State that a peer keeps in every role: its identity, epochs, configurations, history and last
+//! vote.
 
 pub mod history_state;
 mod lists;
@@ -31,12 +32,13 @@ pub struct PeerConfig {
     pub config: QuorumConfig,
     /// Intervals and timeouts.
     pub timing: Timing,
-    /// The most transactions in one epoch: [`Zxid::LAST_COUNTER`], or fewer in tests that must reach the end of an
-    /// epoch.
+    /// The most transactions in one epoch: [`Zxid::LAST_COUNTER`], or fewer in tests that must
+    /// reach the end of an epoch.
     pub last_counter: u32,
     /// True if the configuration may change at runtime ("reconfigEnabled").
     pub reconfig_enabled: bool,
-    /// True if its own file makes it an observer ("peerType"). The configuration can make it one as well.
+    /// True if its own file makes it an observer ("peerType"). The configuration can make it one as
+    /// well.
     pub observer: bool,
     /// True if an observer keeps a log and snapshots. Voters always do.
     pub observer_keeps_disk: bool,
@@ -53,8 +55,8 @@ impl PeerConfig {
                 .is_some_and(|m| m.role == Role::Observer)
     }
 
-    /// True if it keeps a log and snapshots, given the last seen configuration. If it does not, files left on its disk
-    /// must not be recovered.
+    /// True if it keeps a log and snapshots, given the last seen configuration. If it does not,
+    /// files left on its disk must not be recovered.
     #[must_use]
     pub fn keeps_disk(&self, last_seen_config: Option<&QuorumConfig>) -> bool {
         let will_vote =
@@ -74,10 +76,11 @@ pub struct PeerOptions {
     pub forces_snapshots: bool,
     /// True if followers serve the observers ("observerMasterPort").
     pub has_relays: bool,
-    /// The number of observers from which on they learn from observer masters even without that port, at their quorum ports. With
-    /// any number, an empty observer gets its tree from one.
+    /// The number of observers from which on they learn from observer masters even without that
+    /// port, at their quorum ports. With any number, an empty observer gets its tree from one.
     pub masters_from: Option<usize>,
-    /// The most learners that get a snapshot at the same time ("leader.maxConcurrentSnapSyncs"). Voters never wait.
+    /// The most learners that get a snapshot at the same time ("leader.maxConcurrentSnapSyncs").
+    /// Voters never wait.
     pub max_snapshots: Option<usize>,
     /// The longest time that an observer waits before it connects again.
     pub observer_delay_ms: u64,
@@ -120,8 +123,8 @@ pub(crate) struct Local {
     pub(crate) observer: bool,
     pub(crate) accepted_epoch: Epoch,
     pub(crate) current_epoch: Epoch,
-    /// The latest promise that a voter reported after this server had chosen its epoch. The next epoch that it chooses is later,
-    /// because that voter may always come too late.
+    /// The latest promise that a voter reported after this server had chosen its epoch. The next
+    /// epoch that it chooses is later, because that voter may always come too late.
     pub(crate) late_promise: Epoch,
     pub(crate) configs: Configs,
     pub(crate) history: History,
@@ -131,7 +134,8 @@ pub(crate) struct Local {
     pub(crate) round: i64,
     /// The vote that won the last election.
     pub(crate) vote: Vote,
-    /// State of the election connections, as reported by the shell. Servers not yet reported are absent.
+    /// State of the election connections, as reported by the shell. Servers not yet reported are
+    /// absent.
     pub(crate) links: BTreeMap<ServerId, bool>,
     /// State of this server's own history, which decides if it votes.
     pub(crate) history_state: HistoryState,
@@ -139,7 +143,8 @@ pub(crate) struct Local {
     pub(crate) known_empty: BTreeSet<ServerId>,
     /// Servers that have sent a message since their election connection came up.
     pub(crate) heard_from: BTreeSet<ServerId>,
-    /// From this time on, no leader can still rely on a promise that this server made before it restarted.
+    /// From this time on, no leader can still rely on a promise that this server made before it
+    /// restarted.
     pub(crate) votes_from: Time,
     /// Servers that have said since this one started that they do not lead.
     pub(crate) not_leading: BTreeMap<ServerId, Word>,
@@ -149,15 +154,19 @@ pub(crate) struct Local {
     pub(crate) still_forgetful: BTreeSet<ServerId>,
     /// When this server last asked the others for that.
     pub(crate) asked_at: Time,
-    /// True once a leader has restored everything that this server may have lost before its restart.
+    /// True once a leader has restored everything that this server may have lost before its
+    /// restart.
     pub(crate) is_restored: bool,
-    /// A leader whose epoch is older than this server's: its id, its round, and when we first heard of it.
+    /// A leader whose epoch is older than this server's: its id, its round, and when we first heard
+    /// of it.
     pub(crate) older_leader: Option<(ServerId, i64, Time)>,
-    /// The last leader whose epoch or snapshot this server has refused, with the time until which it does not join that one again.
+    /// The last leader whose epoch or snapshot this server has refused, with the time until which
+    /// it does not join that one again.
     pub(crate) refused: Option<(ServerId, Time)>,
     /// Leaders that this server has lost, each with the time until which it does not vote for them.
     pub(crate) avoided: BTreeMap<ServerId, Time>,
-    /// The voter that the last leader has handed over to, until the next election takes it, and until when to wait for that voter.
+    /// The voter that the last leader has handed over to, until the next election takes it, and
+    /// until when to wait for that voter.
     pub(crate) successor: Option<(ServerId, Time)>,
     /// See [`Peer::leader_heard_at`](crate::peer::Peer::leader_heard_at).
     pub(crate) leader_heard_at: Time,
@@ -167,11 +176,11 @@ pub(crate) struct Local {
     pub(crate) slow_attempts: u32,
     /// True if it has served in an earlier role.
     pub(crate) has_served: bool,
-    /// The largest tree that each server can hold, in bytes, as far as this one knows. That of a server that is down still counts,
-    /// because it must be able to return.
+    /// The largest tree that each server can hold, in bytes, as far as this one knows. That of a
+    /// server that is down still counts, because it must be able to return.
     pub(crate) tree_limits: BTreeMap<ServerId, usize>,
-    /// The last transaction that this server may have got from another than the leader that proposed it. If it was damaged on that
-    /// server, it is damaged here.
+    /// The last transaction that this server may have got from another than the leader that
+    /// proposed it. If it was damaged on that server, it is damaged here.
     pub(crate) copied_to: Zxid,
     /// The last [`Effect::NoteMismatch`].
     pub(crate) noted_mismatch: Option<bool>,
@@ -204,8 +213,8 @@ impl Local {
         let observer = config.is_observer();
         let keeps_disk = config.keeps_disk(last_seen_config.as_ref());
         let copied_to = copied_before_start(&config, options, accepted_epoch, last_zxid);
-        // If its disk was lost, so were the promises it made before the restart. It then waits until no leader can
-        // still rely on one.
+        // If its disk was lost, so were the promises it made before the restart. It then waits
+        // until no leader can still rely on one.
         let remembers = keeps_disk && history_state == HistoryState::Whole;
         let votes_from = match remembers {
             true => now,
@@ -272,7 +281,8 @@ impl Local {
         self.noted_mismatch == Some(true)
     }
 
-    /// Notes the successor in a handover notice. It is waited for as long as a silent leader would be, even if it has led a moment ago.
+    /// Notes the successor in a handover notice. It is waited for as long as a silent leader would
+    /// be, even if it has led a moment ago.
     pub(crate) fn make_way_for(&mut self, now: Time, successor: Option<ServerId>) {
         if let Some(id) = successor.filter(|id| *id != self.my_id) {
             self.avoided.remove(&id);
@@ -290,8 +300,8 @@ impl Local {
         self.reconfig_enabled && !self.options.standby.is_of_source(config.version)
     }
 
-    /// True if this server counts in no quorum: it votes neither in the current nor in the proposed configuration, or
-    /// its history is not whole.
+    /// True if this server counts in no quorum: it votes neither in the current nor in the proposed
+    /// configuration, or its history is not whole.
     pub(crate) fn only_observes(&self) -> bool {
         if self.configs.is_voter(self.my_id) {
             !self.is_whole()
@@ -300,11 +310,13 @@ impl Local {
         }
     }
 
-    /// True for a standalone server. Like Apache's, it starts no epoch until its zxid counter runs out.
+    /// True for a standalone server. Like Apache's, it starts no epoch until its zxid counter runs
+    /// out.
     ///
-    /// If it later becomes part of an ensemble, that ensemble starts with epoch 1, perhaps without it. The same zxids
-    /// must not name different transactions. And if an ensemble already runs that this server's files merely fail to
-    /// name, a later epoch would let this server win the next election there.
+    /// If it later becomes part of an ensemble, that ensemble starts with epoch 1, perhaps without
+    /// it. The same zxids must not name different transactions. And if an ensemble already runs
+    /// that this server's files merely fail to name, a later epoch would let this server win the
+    /// next election there.
     pub(crate) fn is_standalone(&self) -> bool {
         let me = self.configs.committed().member(self.my_id);
         let has_room = self.history.last().counter() < self.last_counter;
@@ -316,8 +328,8 @@ impl Local {
         id == self.my_id || self.links.get(&id) == Some(&true)
     }
 
-    /// True if the log must make progress first: until then, this server cannot say in an election where its history
-    /// ends and be sure to keep it.
+    /// True if the log must make progress first: until then, this server cannot say in an election
+    /// where its history ends and be sure to keep it.
     pub(crate) fn waits_for_log(&self) -> bool {
         self.history.is_truncating() || self.disk_blocked && !self.history.is_durable()
     }
@@ -327,15 +339,15 @@ impl Local {
         self.avoided.get(&id).is_some_and(|until| now < *until)
     }
 
-    /// True if this server has refused this leader a moment ago. The leader may stay all the same: it is Apache's, or
-    /// does not know that this server votes.
+    /// True if this server has refused this leader a moment ago. The leader may stay all the same:
+    /// it is Apache's, or does not know that this server votes.
     pub(crate) fn has_just_refused(&self, now: Time, leader: ServerId) -> bool {
         self.refused
             .is_some_and(|(id, until)| id == leader && now < until)
     }
 
-    /// Records that a connection came up or broke. A new connection proves that both directions work, so its server is
-    /// no longer avoided.
+    /// Records that a connection came up or broke. A new connection proves that both directions
+    /// work, so its server is no longer avoided.
     pub(crate) fn link(&mut self, peer: ServerId, up: bool) {
         self.heard_from.remove(&peer);
         self.still_forgetful.remove(&peer);
@@ -379,8 +391,8 @@ impl Local {
         self.history.move_to_disk();
     }
 
-    /// True if this server may be elected. That includes voters of the proposed configuration: one of them may have the
-    /// newest history, and it still needs a quorum of both configurations.
+    /// True if this server may be elected. That includes voters of the proposed configuration: one
+    /// of them may have the newest history, and it still needs a quorum of both configurations.
     pub(crate) fn may_stand(&self) -> bool {
         let me = self.my_id;
         let will_vote = self.configs.proposed().is_some_and(|c| c.is_voter(me));
@@ -408,8 +420,8 @@ impl Local {
         }
     }
 
-    /// Notes a configuration that the history now contains. An earlier proposed one must be committed by then: a leader
-    /// never proposes two at a time.
+    /// Notes a configuration that the history now contains. An earlier proposed one must be
+    /// committed by then: a leader never proposes two at a time.
     pub(crate) fn see_config(&mut self, config: QuorumConfig, effects: &mut Effects) {
         if !self.takes_config(&config) || config.version <= self.configs.last_seen().version {
             return;
@@ -430,7 +442,8 @@ impl Local {
         }
     }
 
-    /// Takes the configuration of a history that replaces this server's own. The previously proposed one is void.
+    /// Takes the configuration of a history that replaces this server's own. The previously
+    /// proposed one is void.
     pub(crate) fn replace_config(
         &mut self,
         (end, config): (Zxid, Option<QuorumConfig>),
@@ -470,8 +483,9 @@ impl Local {
     }
 }
 
-/// The part of a history on disk that may be a copy. Only the last leader's own transactions are certain to have come from it,
-/// unless an observer master has passed them on. A voter can have had one only before the last reconfiguration.
+/// The part of a history on disk that may be a copy. Only the last leader's own transactions are
+/// certain to have come from it, unless an observer master has passed them on. A voter can have had
+/// one only before the last reconfiguration.
 fn copied_before_start(
     config: &PeerConfig,
     options: PeerOptions,

@@ -1,10 +1,12 @@
-//! A standby observes another ensemble, its source, which does not list it. A promotion makes the standbys an ensemble of their own.
+//! A standby observes another ensemble, its source, which does not list it. A promotion makes the
+//! standbys an ensemble of their own.
 //!
-//! A standby may be the last copy. So it never truncates, and takes transactions only from a leader that compares their histories.
-//! Otherwise it asks for a snapshot, and [checks](crate::replica::tree::DataTree::lost_in) that before it gives up its own tree.
+//! A standby may be the last copy. So it never truncates, and takes transactions only from a leader
+//! that compares their histories. Otherwise it asks for a snapshot, and
+//! [checks](crate::replica::tree::DataTree::lost_in) that before it gives up its own tree.
 //!
-//! A promotion changes nothing on disk, so it can be interrupted and repeated. All of it follows from the last zxid that the two
-//! ensembles share:
+//! A promotion changes nothing on disk, so it can be interrupted and repeated. All of it follows
+//! from the last zxid that the two ensembles share:
 //!
 //! ```text
 //!   … shared history … at │ lost: only the source may have these │ floor … the promoted ensemble's epochs …
@@ -29,7 +31,8 @@ pub enum Standby {
 }
 
 impl Standby {
-    /// A promotion at this zxid; `None` if the zxid is negative, or leaves no room for later epochs.
+    /// A promotion at this zxid; `None` if the zxid is negative, or leaves no room for later
+    /// epochs.
     #[must_use]
     pub fn promoted_at(zxid: Zxid) -> Option<Self> {
         let room = 0..i64::from(i32::MAX) - 2 * limits::PROMOTION_EPOCHS;
@@ -67,7 +70,8 @@ impl Local {
         self.options.is_site && self.is_standby()
     }
 
-    /// The end of the history on disk, as a leader would show it: an epoch without transactions counts with its start.
+    /// The end of the history on disk, as a leader would show it: an epoch without transactions
+    /// counts with its start.
     pub(crate) fn position(&self) -> Zxid {
         self.history.flushed().max(self.current_epoch.start())
     }
@@ -108,7 +112,8 @@ impl Local {
         ), effects);
     }
 
-    /// Stays away from a leader whose snapshot lacks something. Each attempt costs it another one, so the pauses grow.
+    /// Stays away from a leader whose snapshot lacks something. Each attempt costs it another one,
+    /// so the pauses grow.
     pub(crate) fn refuse_source(
         &mut self,
         now: Time,

@@ -1,5 +1,5 @@
-//! A site's calls to its home, in place of an election. It counts as looking until a call is answered, so that read-only clients stay
-//! for as long as the link is down.
+//! A site's calls to its home, in place of an election. It counts as looking until a call is
+//! answered, so that read-only clients stay for as long as the link is down.
 
 use crate::peer::effect::{Effect, HOME, LinkId};
 use crate::peer::local::{Context, Local};
@@ -60,7 +60,8 @@ impl Call {
         if std::mem::replace(&mut self.has_greeted, true) {
             return;
         }
-        // With its real epoch, a home that has lost data would close the connection, and this server could not say why.
+        // With its real epoch, a home that has lost data would close the connection, and this
+        // server could not say why.
         let greeting = Packet::ObserverInfo {
             accepted_epoch: Epoch(0),
             info: LearnerInfo::offer(cx.local.my_id, Zxid::ZERO),

@@ -1,5 +1,6 @@
-//! A site is a standby that knows one address of its source, its home, and takes no part in elections. Whichever voter answers there
-//! serves it: a follower as an observer master, the leader as it serves any observer.
+//! A site is a standby that knows one address of its source, its home, and takes no part in
+//! elections. Whichever voter answers there serves it: a follower as an observer master, the leader
+//! as it serves any observer.
 //!
 //! ```text
 //!   site ──call──► one address ──► any voter that serves ──screen──► its relay, or its learners
@@ -15,7 +16,8 @@ use bytes::Bytes;
 use crate::proto::CONFIG_NODE;
 use crate::proto::client::{OpCode, Request};
 
-/// True if a request could change the membership. That includes the node with its text, which a server reads when it starts.
+/// True if a request could change the membership. That includes the node with its text, which a
+/// server reads when it starts.
 pub(crate) fn changes_membership(op: i32, body: &Bytes) -> bool {
     match OpCode::from_number(op) {
         Some(OpCode::Reconfig) => true,

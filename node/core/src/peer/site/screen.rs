@@ -1,4 +1,5 @@
-//! Keeps a site from being more than an observer. What passes here is treated like the input of any other observer.
+//! Keeps a site from being more than an observer. What passes here is treated like the input of any
+//! other observer.
 
 use super::changes_membership;
 use crate::peer::cause::DropCause;

@@ -1,5 +1,5 @@
-//! The recent end of a server's history: which transactions it has logged, how many are on disk and how many are in the
-//! tree.
+//! The recent end of a server's history: which transactions it has logged, how many are on disk and
+//! how many are in the tree.
 //!
 //! ```text
 //!   base …… applied …… last        base < every entry kept ≤ last
@@ -39,8 +39,9 @@ pub(crate) struct History {
     bytes: usize,
     keep_count: usize,
     pub(crate) keep_bytes: usize,
-    /// This process has logged everything after this zxid. Older parts of the log may have gaps that nobody can see, for
-    /// example if a snapshot was ahead of the log when the power failed, and the next record has a new epoch.
+    /// This process has logged everything after this zxid. Older parts of the log may have gaps
+    /// that nobody can see, for example if a snapshot was ahead of the log when the power failed,
+    /// and the next record has a new epoch.
     logged_since: Zxid,
     /// The last transaction before the epoch of `base`, if that was an entry.
     epoch_end: Zxid,
@@ -112,7 +113,8 @@ impl History {
         rewritten && self.flushed >= zxid
     }
 
-    /// True while the log is being truncated. Until that is done, nobody knows where the history ends.
+    /// True while the log is being truncated. Until that is done, nobody knows where the history
+    /// ends.
     pub(crate) fn is_truncating(&self) -> bool {
         self.rewrite == Rewrite::Truncating
     }
@@ -127,8 +129,8 @@ impl History {
         }
     }
 
-    /// Everything up to `zxid` is on disk. Ignored while the log is being rewritten, because such reports are about the
-    /// old log.
+    /// Everything up to `zxid` is on disk. Ignored while the log is being rewritten, because such
+    /// reports are about the old log.
     pub(crate) fn set_flushed(&mut self, zxid: Zxid) {
         if self.rewrite == Rewrite::None {
             self.flushed = self.flushed.max(zxid.min(self.last));
@@ -171,7 +173,8 @@ impl History {
         self.entries[at].header().ok()
     }
 
-    /// Everything between `after` and the tree, if the part that is not in memory should be in the log.
+    /// Everything between `after` and the tree, if the part that is not in memory should be in the
+    /// log.
     pub(crate) fn logged_diff(&self, after: TxnHeader) -> Option<LoggedDiff> {
         let is_logged = (self.logged_since..self.base).contains(&after.zxid);
         let recent = self.entries.range(..self.count_up_to(self.applied));
@@ -267,7 +270,8 @@ impl History {
         };
     }
 
-    /// Starts to keep on disk what was only in memory: the tree as a snapshot, and the rest as a log.
+    /// Starts to keep on disk what was only in memory: the tree as a snapshot, and the rest as a
+    /// log.
     pub(crate) fn move_to_disk(&mut self) {
         (self.flushed, self.logged_since) = (self.applied, self.applied);
         self.rewrite = Rewrite::SavingSnapshot(self.applied);

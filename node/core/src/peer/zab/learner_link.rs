@@ -24,8 +24,8 @@ pub(crate) enum LearnerState {
     AwaitingEpoch { accepted: Epoch },
     /// It must promise to follow the new epoch.
     AwaitingAckEpoch,
-    /// A quorum must promise first. `promised` is true if it promised this epoch for the first time, and before
-    /// the epoch was opened; only that counts.
+    /// A quorum must promise first. `promised` is true if it promised this epoch for the first
+    /// time, and before the epoch was opened; only that counts.
     AwaitingEpochQuorum { last_zxid: Zxid, promised: bool },
     /// It must acknowledge NEWLEADER, which means that it has the history.
     AwaitingNewLeaderAck,
@@ -41,13 +41,15 @@ pub(crate) struct LearnerLink {
     pub(crate) observer: bool,
     /// True if it observes by a list without a version, as a standby does.
     has_own_list: bool,
-    /// True if it was told to become an observer. It will close this connection, even if it has its vote back by then.
+    /// True if it was told to become an observer. It will close this connection, even if it has its
+    /// vote back by then.
     pub(crate) is_demoted: bool,
     /// The extensions that both sides know.
     pub(crate) feature_level: FeatureLevel,
     /// True if it keeps its log when it gets a snapshot, as Apache's servers do.
     pub(crate) keeps_log: bool,
-    /// Its revalidations whose answers must go out in order, each with the answer if that waits for an earlier one.
+    /// Its revalidations whose answers must go out in order, each with the answer if that waits for
+    /// an earlier one.
     revalidations: VecDeque<(SessionId, Option<bool>)>,
     /// The answer to its first packet.
     pub(crate) answer: LeaderInfo,
@@ -56,7 +58,8 @@ pub(crate) struct LearnerLink {
     pub(crate) silent_at: Time,
     /// The last transaction that it had when it connected, if it has told that.
     pub(crate) last_txn: Option<TxnHeader>,
-    /// Since when it gets a snapshot, or a long DIFF instead. It cannot answer pings until it has loaded that.
+    /// Since when it gets a snapshot, or a long DIFF instead. It cannot answer pings until it has
+    /// loaded that.
     pub(crate) snapshot_since: Option<Time>,
     /// The last proposal that it acknowledged before NEWLEADER.
     pub(crate) early_ack: Option<Zxid>,
@@ -66,7 +69,8 @@ pub(crate) struct LearnerLink {
     pings: VecDeque<(u64, Time)>,
     /// The last round that it has answered.
     pub(crate) round: u64,
-    /// When the last ping that it has answered was sent; before that, when it connected. It followed at this time or later.
+    /// When the last ping that it has answered was sent; before that, when it connected. It
+    /// followed at this time or later.
     pub(crate) asked_at: Time,
     /// When that answer arrived.
     answered_at: Time,
@@ -107,7 +111,8 @@ impl LearnerLink {
         }
     }
 
-    /// It serves clients from now on, so the limits are shorter. They begin now, also those for earlier proposals.
+    /// It serves clients from now on, so the limits are shorter. They begin now, also those for
+    /// earlier proposals.
     pub(crate) fn activate(&mut self, now: Time, timing: &Timing) {
         self.state = LearnerState::Active;
         self.silent_at = now.after(timing.sync_ms());
@@ -150,8 +155,8 @@ impl LearnerLink {
         self.until_first_report == 1
     }
 
-    /// Builds its next ping, with a lease. A quorum still followed at `followed_at`. Apache's learners have no use for
-    /// a lease, nor have those that do not serve.
+    /// Builds its next ping, with a lease. A quorum still followed at `followed_at`. Apache's
+    /// learners have no use for a lease, nor have those that do not serve.
     pub(crate) fn ping(
         &mut self,
         now: Time,
@@ -169,7 +174,8 @@ impl LearnerLink {
         Packet::Ping { zxid, sessions }
     }
 
-    /// Notes its question about a session. One answer out of order would block all later ones in Apache's observer master.
+    /// Notes its question about a session. One answer out of order would block all later ones in
+    /// Apache's observer master.
     pub(crate) fn note_revalidation(&mut self, session: SessionId, local: &Local) {
         if local.options.has_relays && !self.feature_level.has(Extension::ConfirmedAnswers) {
             self.revalidations.push_back((session, None));
@@ -245,8 +251,8 @@ impl LearnerLink {
         }
     }
 
-    /// True if it does not answer pings though it has little to do before this leader serves. Then the leader may need others,
-    /// or others its followers. With each setback it gets more time.
+    /// True if it does not answer pings though it has little to do before this leader serves. Then
+    /// the leader may need others, or others its followers. With each setback it gets more time.
     pub(crate) fn is_mute(&self, now: Time, local: &Local) -> bool {
         let is_loading =
             self.state == LearnerState::AwaitingNewLeaderAck && self.snapshot_since.is_some();
@@ -266,8 +272,8 @@ impl LearnerLink {
         }
     }
 
-    /// A learner that has not acked a committed proposal blocks its own clients, so it is dropped. Lagging on an
-    /// uncommitted one is not held against it, nor is a long synchronization.
+    /// A learner that has not acked a committed proposal blocks its own clients, so it is dropped.
+    /// Lagging on an uncommitted one is not held against it, nor is a long synchronization.
     pub(crate) fn gives_up_at(&self, committed: Zxid) -> Time {
         let is_late = |zxid| self.state == LearnerState::Active && zxid <= committed;
         let late = self.unacked[0].filter(|(zxid, _)| is_late(*zxid));

@@ -1,19 +1,22 @@
 //! A learner's lease: the evidence that its leader hears it, and that a quorum follows that leader.
 //!
-//! The arrival of a packet proves neither, because it may have been held up. So a lease dates from when a server sent something
-//! that the other side has confirmed. A leader's ping names the last answer that it has received, and gives the start of the
-//! lease relative to the arrival of that answer. The learner counts from when it sent the answer, which was no later.
+//! The arrival of a packet proves neither, because it may have been held up. So a lease dates from
+//! when a server sent something that the other side has confirmed. A leader's ping names the last
+//! answer that it has received, and gives the start of the lease relative to the arrival of that
+//! answer. The learner counts from when it sent the answer, which was no later.
 //!
-//! A confirmation is one ping interval old before the next is due, or two if the leader relays it from its quorum. Leases
-//! are dated ahead by that much, and sessions expire later to make up for it: see "Sessions" in docs/internals/guarantees.md.
+//! A confirmation is one ping interval old before the next is due, or two if the leader relays it
+//! from its quorum. Leases are dated ahead by that much, and sessions expire later to make up for
+//! it: see "Sessions" in docs/internals/guarantees.md.
 
 use std::collections::VecDeque;
 
 use crate::proto::data::SessionTimeout;
 use crate::zxid::{SessionId, Time};
 
-/// The times at which a serving learner has answered pings: the last confirmed answer, and all later ones. Answers from
-/// before it served do not count, because they did not name all of its clients.
+/// The times at which a serving learner has answered pings: the last confirmed answer, and all
+/// later ones. Answers from before it served do not count, because they did not name all of its
+/// clients.
 #[derive(Debug, Default)]
 pub(super) struct Answers(VecDeque<Time>);
 
@@ -32,8 +35,9 @@ impl Answers {
     }
 }
 
-/// Grants a lease from `start` on. The learner's last answer arrived at `answered_at`, and `open` earlier pings are
-/// unanswered. This has the form of a session's entry, which all learners can decode.
+/// Grants a lease from `start` on. The learner's last answer arrived at `answered_at`, and `open`
+/// earlier pings are unanswered. This has the form of a session's entry, which all learners can
+/// decode.
 pub(super) fn grant(open: usize, answered_at: Time, start: Time) -> SessionTimeout {
     let offset_ms = i128::from(start.0) - i128::from(answered_at.0);
     SessionTimeout {

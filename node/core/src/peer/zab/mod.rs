@@ -1,4 +1,5 @@
-//! ZooKeeper atomic broadcast (docs/reference/protocol.md §4): replicates one history of transactions to all servers.
+//! ZooKeeper atomic broadcast (docs/reference/protocol.md §4): replicates one history of
+//! transactions to all servers.
 //!
 //! A transaction is only an id and bytes here.
 

@@ -12,7 +12,8 @@ pub(crate) struct Proposals {
     /// The last counter of the epoch.
     last_counter: u32,
     outstanding: VecDeque<Zxid>,
-    /// The last acknowledged zxid of each server. Logs are written in order, so it covers all earlier proposals.
+    /// The last acknowledged zxid of each server. Logs are written in order, so it covers all
+    /// earlier proposals.
     acked: BTreeMap<ServerId, Zxid>,
 }
 
@@ -51,8 +52,8 @@ impl Proposals {
         *acked = zxid.max(*acked);
     }
 
-    /// Forgets the acks of a server that has disconnected. When it returns, its history may be truncated to what is
-    /// committed.
+    /// Forgets the acks of a server that has disconnected. When it returns, its history may be
+    /// truncated to what is committed.
     pub(crate) fn forget(&mut self, id: ServerId) {
         if mutant!(GoneFollowersAcks) {
             return;
@@ -62,9 +63,9 @@ impl Proposals {
 
     /// Removes and returns the oldest proposal if it may be committed.
     ///
-    /// This checks the current configurations, not those at the time of the proposal. A server that loses its vote in a
-    /// reconfiguration disconnects, and its acks are forgotten. If the old configuration still counted, later proposals
-    /// would wait for them forever.
+    /// This checks the current configurations, not those at the time of the proposal. A server that
+    /// loses its vote in a reconfiguration disconnects, and its acks are forgotten. If the old
+    /// configuration still counted, later proposals would wait for them forever.
     pub(crate) fn take_committable(&mut self, configs: &Configs) -> Option<Zxid> {
         let zxid = self.outstanding.front()?;
         let has = |id: ServerId| self.acked.get(&id).is_some_and(|acked| acked >= zxid);
@@ -73,7 +74,8 @@ impl Proposals {
         may_commit.then(|| self.outstanding.pop_front()).flatten()
     }
 
-    /// The voter of `config` with the newest history, if that includes `zxid`: the one to lead when this leader cannot.
+    /// The voter of `config` with the newest history, if that includes `zxid`: the one to lead when
+    /// this leader cannot.
     pub(crate) fn best_voter(&self, config: &QuorumConfig, zxid: Zxid) -> Option<ServerId> {
         let has = config
             .voters()

@@ -1,8 +1,9 @@
 //! Lets observers wait their turn for a snapshot.
 //!
-//! Twenty snapshots that share one link all end late, and take that link from the voters meanwhile. In a queue, the last one ends
-//! no later, and the first serves after a tenth of the time. Voters never wait, and neither does an observer that needs no snapshot.
-//! Connections are numbered as they arrive, so their order is the queue's.
+//! Twenty snapshots that share one link all end late, and take that link from the voters meanwhile.
+//! In a queue, the last one ends no later, and the first serves after a tenth of the time. Voters
+//! never wait, and neither does an observer that needs no snapshot. Connections are numbered as
+//! they arrive, so their order is the queue's.
 
 use super::learner_link::{LearnerLink, LearnerState};
 use super::sync::needs_snapshot;
@@ -23,7 +24,8 @@ impl SnapshotSlots {
         let loading = learners.filter(|it| it.state == LearnerState::AwaitingNewLeaderAck);
         for since in loading.filter_map(|it| it.snapshot_since) {
             running += 1;
-            // One that takes this long is held up by its own link, and must not keep the nearer observers waiting.
+            // One that takes this long is held up by its own link, and must not keep the nearer
+            // observers waiting.
             recent += usize::from(cx.now < since.after(cx.local.timing.init_ms()));
         }
         let most = cx.local.options.max_snapshots.unwrap_or(usize::MAX);

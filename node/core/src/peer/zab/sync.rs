@@ -1,4 +1,5 @@
-//! Brings a learner up to date (docs/reference/protocol.md §4.5). The decision is one pure function, [`plan_sync`].
+//! Brings a learner up to date (docs/reference/protocol.md §4.5). The decision is one pure
+//! function, [`plan_sync`].
 
 use super::history::History;
 use super::learner_link::{LearnerLink, LearnerState};
@@ -16,32 +17,36 @@ use crate::zxid::{Epoch, Time, Zxid};
 pub(crate) enum SyncPlan {
     /// The learner's history is a prefix of ours: send everything after this zxid.
     Diff { after: Zxid },
-    /// The learner has transactions that we lack: it must truncate its history to this zxid, then gets everything after
-    /// it.
+    /// The learner has transactions that we lack: it must truncate its history to this zxid, then
+    /// gets everything after it.
     Truncate { to: Zxid },
     /// Send a snapshot of the tree.
     Snapshot,
 }
 
-/// The end of a learner's history, or `NO_HISTORY` if that is another history than ours. Then the learner gets a snapshot,
-/// although we know its last zxid. There are two signs of another history:
+/// The end of a learner's history, or `NO_HISTORY` if that is another history than ours. Then the
+/// learner gets a snapshot, although we know its last zxid. There are two signs of another history:
 ///
-/// - The learner has never been part of an epoch. It ran standalone, and every standalone server uses the same zxids for
-///   its own transactions.
-/// - Its last transaction is not the one that we have with that zxid. Suppose servers 1 and 2 were emptied on purpose
-///   while server 3 was down. They have begun again with epoch 1, and server 3 still has the old epoch 1.
+/// - The learner has never been part of an epoch. It ran standalone, and every standalone server
+///   uses the same zxids for its own transactions.
+/// - Its last transaction is not the one that we have with that zxid. Suppose servers 1 and 2 were
+///   emptied on purpose while server 3 was down. They have begun again with epoch 1, and server 3
+///   still has the old epoch 1.
 ///
-/// Two servers with the same last transaction have the same history up to there. Only headers are compared: Apache's
-/// servers re-encode a transaction before they log it, and may write its body differently. Two transactions with the
-/// same header would need the same session, request and millisecond.
+/// Two servers with the same last transaction have the same history up to there. Only headers are
+/// compared: Apache's servers re-encode a transaction before they log it, and may write its body
+/// differently. Two transactions with the same header would need the same session, request and
+/// millisecond.
 ///
-/// The zxid alone decides if the learner does not send its last transaction (it is one of Apache's, or has only a snapshot
-/// that ends there), or if ours is no longer in memory. If we never had that transaction, the learner may have to truncate
-/// its history to an earlier one. We do not know what it has there, so it compares itself: see [`Packet::Trunc`].
+/// The zxid alone decides if the learner does not send its last transaction (it is one of Apache's,
+/// or has only a snapshot that ends there), or if ours is no longer in memory. If we never had that
+/// transaction, the learner may have to truncate its history to an earlier one. We do not know what
+/// it has there, so it compares itself: see [`Packet::Trunc`].
 ///
-/// The result is also `NO_HISTORY` if only the name of the end differs. Before its first write, a leader of Apache's names its
-/// snapshots after the start of its epoch. If that is all we have, no log leads there from the learner's last transaction. But a
-/// learner of that epoch lacks nothing, so a snapshot leaves no hole in its log.
+/// The result is also `NO_HISTORY` if only the name of the end differs. Before its first write, a
+/// leader of Apache's names its snapshots after the start of its epoch. If that is all we have, no
+/// log leads there from the learner's last transaction. But a learner of that epoch lacks nothing,
+/// so a snapshot leaves no hole in its log.
 pub(crate) fn shared_end(
     last_zxid: Zxid,
     current_epoch: Option<Epoch>,
@@ -66,10 +71,11 @@ pub(crate) fn ends_differently(last: Zxid, last_txn: Option<TxnHeader>, history:
     both.is_some_and(|(theirs, ours)| theirs != ours)
 }
 
-/// Decides how to bring a learner up to date whose history ends at `peer_last`. `committed` is the end of our committed
-/// history; `start` is the zxid at which our epoch started.
+/// Decides how to bring a learner up to date whose history ends at `peer_last`. `committed` is the
+/// end of our committed history; `start` is the zxid at which our epoch started.
 ///
-/// A zxid with counter 0 names no transaction, but the state at the start of its epoch. It is never truncated.
+/// A zxid with counter 0 names no transaction, but the state at the start of its epoch. It is never
+/// truncated.
 pub(crate) fn plan_sync(
     peer_last: Zxid,
     history: &History,
@@ -82,7 +88,8 @@ pub(crate) fn plan_sync(
         return SyncPlan::Diff { after: peer_last };
     }
     if peer_last > max {
-        // The learner is certain to have the transaction at `max` only if both are of the same epoch.
+        // The learner is certain to have the transaction at `max` only if both are of the same
+        // epoch.
         let shared = peer_last.epoch() == max.epoch() && max.counter() != 0;
         if mutant!(NoTruncation) {
             return SyncPlan::Diff { after: peer_last };
@@ -120,8 +127,8 @@ pub(crate) fn needs_snapshot(local: &Local, last_zxid: Zxid, committed: Zxid) ->
         || plan_sync(last_zxid, &local.history, committed, start) == SyncPlan::Snapshot
 }
 
-/// Sends a learner what its history lacks. Committed transactions go with their commits; uncommitted ones go only to
-/// followers.
+/// Sends a learner what its history lacks. Committed transactions go with their commits;
+/// uncommitted ones go only to followers.
 pub(crate) fn send_history(
     cx: &mut Context<'_>,
     link: LinkId,
@@ -157,7 +164,8 @@ pub(crate) fn send_history(
             send(Packet::Trunc { to, txn });
             to
         }
-        // Without that transaction, the learner could not tell if it has the same history up to there.
+        // Without that transaction, the learner could not tell if it has the same history up to
+        // there.
         SyncPlan::Truncate { .. } | SyncPlan::Snapshot => {
             send_snapshot(cx, link, learner, last_zxid, committed)
         }
@@ -202,8 +210,9 @@ fn send_snapshot(
     let (history, start) = (&cx.local.history, cx.local.current_epoch.start());
     learner.snapshot_since = Some(cx.now);
     let applied = history.applied();
-    // Apache's learners keep their log, and their next start replays whatever follows the snapshot's zxid. The start of
-    // our epoch names the same tree, and comes after all that they have from earlier leaders.
+    // Apache's learners keep their log, and their next start replays whatever follows the
+    // snapshot's zxid. The start of our epoch names the same tree, and comes after all that they
+    // have from earlier leaders.
     let keeps_more = learner.keeps_log && last_zxid > committed;
     let zxid = match keeps_more && applied == committed {
         true => applied.max(start),
@@ -301,8 +310,8 @@ mod tests {
         }
     }
 
-    /// `None` is the answer of a server that promised this epoch before, perhaps before it was interrupted while it
-    /// synchronized.
+    /// `None` is the answer of a server that promised this epoch before, perhaps before it was
+    /// interrupted while it synchronized.
     #[test]
     fn what_a_server_had_when_it_was_alone_is_shared_with_nobody() {
         let later = Zxid(1 << 32 | 5);
@@ -319,7 +328,8 @@ mod tests {
         }
     }
 
-    /// Otherwise one of Apache's would be refused, and an idle ensemble would lose its quorum in the middle of a move.
+    /// Otherwise one of Apache's would be refused, and an idle ensemble would lose its quorum in
+    /// the middle of a move.
     #[test]
     fn a_learner_gets_the_snapshot_of_an_epochs_start_if_that_skips_nothing() {
         let (last, start) = (Zxid::new(Epoch(1), 3), Epoch(3).start());

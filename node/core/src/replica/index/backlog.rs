@@ -1,9 +1,10 @@
-//! Fills an index in bulk. One by one, each entry of a large index is a cache miss. Here they wait by shard, and a shard takes
-//! thousands while it is in the cache.
+//! Fills an index in bulk. One by one, each entry of a large index is a cache miss. Here they wait
+//! by shard, and a shard takes thousands while it is in the cache.
 
 use super::{Entry, Index, SHARDS, shorten};
 
-/// The most entries that wait for a shard. It bounds their memory, and the work that is left for the end.
+/// The most entries that wait for a shard. It bounds their memory, and the work that is left for
+/// the end.
 const WAITING_MAX: usize = FIRST_CAPACITY << 10;
 
 /// Not a power of two: the ends of all lists would then compete for the same few sets of the cache.
@@ -68,7 +69,8 @@ impl<T: Copy + PartialEq> Backlog<T> {
         self.flush_shard(index, shard, is_same);
     }
 
-    /// Completes the index. It has the first entry of each key. Returns that with each later one, in their order.
+    /// Completes the index. It has the first entry of each key. Returns that with each later one,
+    /// in their order.
     pub(in crate::replica) fn finish(
         mut self,
         index: &mut Index<T>,

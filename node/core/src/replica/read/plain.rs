@@ -1,4 +1,5 @@
-//! The fast path for the most common reads: straight from the bytes of the request to those of the reply.
+//! The fast path for the most common reads: straight from the bytes of the request to those of the
+//! reply.
 
 use bytes::{BufMut, BytesMut};
 
@@ -13,8 +14,9 @@ use crate::replica::watch::WatchKind;
 use crate::replica::{Replica, click_house};
 use crate::zxid::Zxid;
 
-/// Answers a request frame (without its length) that reads one node and sets no watch, by appending the whole reply to
-/// `out`. Returns false, with nothing appended, for any other request and for a long list; use [`read`](super::read) for those.
+/// Answers a request frame (without its length) that reads one node and sets no watch, by appending
+/// the whole reply to `out`. Returns false, with nothing appended, for any other request and for a
+/// long list; use [`read`](super::read) for those.
 pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut BytesMut) -> bool {
     PlainRead::look_up(replica, ids, frame).is_some_and(|it| !it.watches && it.write(out))
 }
@@ -34,7 +36,8 @@ pub struct PlainRead<'a> {
 }
 
 impl<'a> PlainRead<'a> {
-    /// Looks for the node of a request frame (without its length). `None` for other requests, and for a long list.
+    /// Looks for the node of a request frame (without its length). `None` for other requests, and
+    /// for a long list.
     #[inline]
     #[must_use]
     pub fn look_up(replica: &'a Replica, ids: &[Id], frame: &'a [u8]) -> Option<Self> {
@@ -64,7 +67,8 @@ impl<'a> PlainRead<'a> {
         })
     }
 
-    /// The watch that the caller must set on the path once it has the reply, and before it lets go of the replica.
+    /// The watch that the caller must set on the path once it has the reply, and before it lets go
+    /// of the replica.
     #[inline]
     #[must_use]
     pub fn watch(&self) -> Option<WatchKind> {
@@ -78,7 +82,8 @@ impl<'a> PlainRead<'a> {
         }
     }
 
-    /// The node, if the body of the reply takes longer to make than to look up among those that were made before.
+    /// The node, if the body of the reply takes longer to make than to look up among those that
+    /// were made before.
     #[inline]
     #[must_use]
     pub fn large_node(&self) -> Option<Node<'a>> {
@@ -88,7 +93,8 @@ impl<'a> PlainRead<'a> {
         })
     }
 
-    /// Appends the whole reply. Returns false, with nothing appended, if it is a list that is too long.
+    /// Appends the whole reply. Returns false, with nothing appended, if it is a list that is too
+    /// long.
     #[inline]
     pub fn write(&self, out: &mut BytesMut) -> bool {
         let sent = self
@@ -103,19 +109,22 @@ impl<'a> PlainRead<'a> {
             fits = self.write_body(out).is_some();
         });
         if !fits {
-            // Truncating would keep megabytes that no limit counts, until the client reads its answers.
+            // Truncating would keep megabytes that no limit counts, until the client reads its
+            // answers.
             *out = BytesMut::from(&out[..start]);
         }
         fits
     }
 
-    /// Appends the part of the reply that comes before a body of this length, and is this client's own.
+    /// Appends the part of the reply that comes before a body of this length, and is this client's
+    /// own.
     pub fn write_head(&self, body_bytes: usize, out: &mut BytesMut) {
         out.put_u32((ReplyHeader::MIN_LEN + body_bytes) as u32);
         self.header().write(out);
     }
 
-    /// Appends the rest, which is the same for all who may read the node. `None` if it is a list that is too long.
+    /// Appends the rest, which is the same for all who may read the node. `None` if it is a list
+    /// that is too long.
     #[inline]
     pub fn write_body(&self, out: &mut BytesMut) -> Option<()> {
         let Ok(node) = &self.node else {
@@ -148,7 +157,8 @@ impl<'a> PlainRead<'a> {
     }
 }
 
-/// The xid, operation, path and watch flag of a request whose body is a possible path and that flag.
+/// The xid, operation, path and watch flag of a request whose body is a possible path and that
+/// flag.
 #[inline]
 fn parse(frame: &[u8]) -> Option<(i32, OpCode, &str, bool)> {
     let (xid, rest) = frame.split_first_chunk()?;

@@ -1,4 +1,5 @@
-//! Reads that look at many nodes for one reply: those of a `multiRead`, ClickHouse's lists, and restored watches.
+//! Reads that look at many nodes for one reply: those of a `multiRead`, ClickHouse's lists, and
+//! restored watches.
 
 use super::{Caller, TOO_LONG, names};
 use crate::jute::Jute;

@@ -56,7 +56,8 @@ impl Entry {
 pub(super) struct AclCache {
     entries: Slab<Entry>,
     by_list: Index<AclId>,
-    /// The slot that was asked for last. Most nodes get the same ACL as the one before, and then no hash is needed.
+    /// The slot that was asked for last. Most nodes get the same ACL as the one before, and then no
+    /// hash is needed.
     last: Option<AclId>,
     /// Lists that no node has any more.
     pub(super) unused: UnusedAcls,
@@ -275,9 +276,9 @@ impl AclLoader {
         self.by_number.insert(number, id);
     }
 
-    /// Returns the slot of the ACL with this number, and counts another use. A fuzzy snapshot may lack the entry. Then
-    /// only the super user has access, until the log is replayed: it contains the node's creation, which sets the ACL
-    /// again.
+    /// Returns the slot of the ACL with this number, and counts another use. A fuzzy snapshot may
+    /// lack the entry. Then only the super user has access, until the log is replayed: it contains
+    /// the node's creation, which sets the ACL again.
     pub(super) fn use_number(&mut self, number: i64) -> AclId {
         if let Some(id) = self.by_number.get(&number).copied() {
             self.cache.add_use(id);

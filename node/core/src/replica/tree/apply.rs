@@ -1,10 +1,12 @@
-//! Applies transactions to the tree: the same function serves commits, recovery and synchronization.
+//! Applies transactions to the tree: the same function serves commits, recovery and
+//! synchronization.
 //!
-//! Transactions contain absolute values, so a log can be replayed over a tree that already holds some of its changes (a
-//! fuzzy snapshot of a Java server). The rules are those of docs/reference/protocol.md §5.6, step 3, and one more: a transaction
-//! that is older than the node that it would change is skipped. This matters if the log does not list the nodes of
-//! closed sessions. Then an ephemeral node may already have a successor at the same path, which an older `setData` must
-//! not change, because no deletion in the log would undo that.
+//! Transactions contain absolute values, so a log can be replayed over a tree that already holds
+//! some of its changes (a fuzzy snapshot of a Java server). The rules are those of
+//! docs/reference/protocol.md §5.6, step 3, and one more: a transaction that is older than the node
+//! that it would change is skipped. This matters if the log does not list the nodes of closed
+//! sessions. Then an ephemeral node may already have a successor at the same path, which an older
+//! `setData` must not change, because no deletion in the log would undo that.
 
 use super::znode::NodeId;
 use super::{CACHED_HASH_MIN_BYTES, DataTree, Owner};
@@ -46,15 +48,16 @@ pub struct Change {
     pub path: String,
     /// The node's ACL, or a deleted node's last one: it decides who may be notified.
     pub acl: AclList,
-    /// The parent's ACL: it decides who may be notified that the parent's children changed. Meaningless if only data
-    /// changed.
+    /// The parent's ACL: it decides who may be notified that the parent's children changed.
+    /// Meaningless if only data changed.
     pub parent_acl: AclList,
 }
 
 type Outcome = Result<Response, ErrorCode>;
 
 impl DataTree {
-    /// Applies a transaction. The tree does not track sessions: for `closeSession` it only deletes the ephemeral nodes.
+    /// Applies a transaction. The tree does not track sessions: for `closeSession` it only deletes
+    /// the ephemeral nodes.
     pub fn apply(&mut self, header: &TxnHeader, txn: &Txn) -> Applied {
         let mut changes = Vec::new();
         let result = match txn {
@@ -69,8 +72,8 @@ impl DataTree {
         Applied { result, changes }
     }
 
-    /// Brings the nodes at these paths into the processor's cache, which holds a few hundred of them. A small tree does not
-    /// look at the paths.
+    /// Brings the nodes at these paths into the processor's cache, which holds a few hundred of
+    /// them. A small tree does not look at the paths.
     pub fn prefetch<'a>(&self, paths: impl IntoIterator<Item = &'a [u8]>) {
         if self.nodes.is_large() {
             self.nodes.prefetch(paths.into_iter());
@@ -153,7 +156,8 @@ impl DataTree {
         self.acls.list(self.nodes.acl(id)).clone()
     }
 
-    /// Changes a node's data or stat. Saves the old state for the snapshots, and updates the digest.
+    /// Changes a node's data or stat. Saves the old state for the snapshots, and updates the
+    /// digest.
     fn update(&mut self, id: NodeId, path: &str, change: impl FnOnce(&mut Self)) {
         self.before_change(id);
         self.digest = self.digest.wrapping_sub(self.cached_digest_of(id, path));
@@ -161,8 +165,8 @@ impl DataTree {
         self.digest = self.digest.wrapping_add(self.cached_digest_of(id, path));
     }
 
-    /// Counts a creation below `parent`. A replayed creation may be an old one, so the count never goes down, except
-    /// that it wraps around after `i32::MAX`.
+    /// Counts a creation below `parent`. A replayed creation may be an old one, so the count never
+    /// goes down, except that it wraps around after `i32::MAX`.
     fn count_creation(&mut self, parent: NodeId, parent_path: &str, cversion: i32, zxid: Zxid) {
         let current = self.nodes.stat(parent).cversion;
         let cversion = if cversion == -1 {
@@ -239,7 +243,8 @@ impl DataTree {
             .nodes
             .child(parent, name.as_bytes())
             .ok_or(ErrorCode::NO_NODE)?;
-        // There are children only if a log is replayed over a fuzzy snapshot; the log will create them again.
+        // There are children only if a log is replayed over a fuzzy snapshot; the log will create
+        // them again.
         while let Some(leaf) = self.first_leaf_below(id) {
             let path = self.path_of(leaf);
             self.remove_leaf(leaf, path, changes);
@@ -325,8 +330,8 @@ impl DataTree {
         data: Option<&[u8]>,
         version: i32,
     ) -> bool {
-        // For the configuration's node, `mzxid` is the version of the configuration, which may come from another
-        // history.
+        // For the configuration's node, `mzxid` is the version of the configuration, which may come
+        // from another history.
         if header.zxid < self.nodes.stat(id).mzxid && path != path::CONFIG {
             return false;
         }

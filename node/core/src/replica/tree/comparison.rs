@@ -1,8 +1,9 @@
 //! Finds the steps that make a tree, or a part of it, like that of a snapshot.
 //!
-//! It looks at one node at a time, and the tree may change in between. Versions and sequence numbers only go up. Ephemeral nodes belong
-//! to their sessions: those of the snapshot are left out, and those of the tree stay, with all nodes above them. Otherwise a client would
-//! go on trusting a lock that another one can take. The ensemble's configuration stays, too.
+//! It looks at one node at a time, and the tree may change in between. Versions and sequence
+//! numbers only go up. Ephemeral nodes belong to their sessions: those of the snapshot are left
+//! out, and those of the tree stay, with all nodes above them. Otherwise a client would go on
+//! trusting a lock that another one can take. The ensemble's configuration stays, too.
 //!
 //! A grant comes before the nodes that it protects, and goes after them.
 
@@ -27,7 +28,8 @@ pub struct Comparison<'a> {
     visits: Vec<(String, Visit)>,
     /// The numbers of nodes that are deleted to be created again.
     replaced: Floors,
-    /// The nodes that cannot be deleted, because an ephemeral one is at or below them, and their grants.
+    /// The nodes that cannot be deleted, because an ephemeral one is at or below them, and their
+    /// grants.
     held: BTreeSet<String>,
     blocked: Vec<String>,
     difference: Option<String>,
@@ -56,14 +58,16 @@ impl Scope<'_> {
 #[derive(Debug)]
 enum Visit {
     Compare,
-    /// Like `Compare`, but earlier steps leave nothing at this path, whatever the tree still has there.
+    /// Like `Compare`, but earlier steps leave nothing at this path, whatever the tree still has
+    /// there.
     Add,
     /// Deletes the node with all below it.
     Remove,
     /// Deletes the node, after its children.
     Delete,
     Step(Restore),
-    /// A step that is only due if nothing else has differed. The ACL of the root says who may repeat a restore that has failed.
+    /// A step that is only due if nothing else has differed. The ACL of the root says who may
+    /// repeat a restore that has failed.
     AtEnd(Restore),
 }
 
@@ -91,7 +95,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Makes this the only walk, so it ends with the steps for `/`. That is for the superuser, whom no ACL keeps from repeating it.
+    /// Makes this the only walk, so it ends with the steps for `/`. That is for the superuser, whom
+    /// no ACL keeps from repeating it.
     #[must_use]
     pub fn only(mut self) -> Self {
         self.is_only = true;
@@ -109,26 +114,30 @@ impl<'a> Comparison<'a> {
         self.difference.as_deref()
     }
 
-    /// The nodes so far that would be deleted or replaced, if there were no ephemeral node at or below them.
+    /// The nodes so far that would be deleted or replaced, if there were no ephemeral node at or
+    /// below them.
     #[must_use]
     pub fn blocked(&self) -> &[String] {
         &self.blocked
     }
 
-    /// True if the root has the data and the ACL of the snapshot's root. Ask after the last walk, whose last steps change them.
+    /// True if the root has the data and the ACL of the snapshot's root. Ask after the last walk,
+    /// whose last steps change them.
     #[must_use]
     pub fn has_same_root(snapshot: &DataTree, tree: &DataTree) -> bool {
         Self::root_steps(snapshot, tree).is_empty()
     }
 
-    /// The steps for the data and the ACL of `/`. A walk that finds a [difference](Self::difference) leaves them out.
+    /// The steps for the data and the ACL of `/`. A walk that finds a
+    /// [difference](Self::difference) leaves them out.
     #[must_use]
     pub fn root_steps(snapshot: &DataTree, tree: &DataTree) -> Vec<Restore> {
         let wanted = snapshot.get("/").expect("every tree has a root");
         steps("/", tree.get("/"), wanted, Floor::default())
     }
 
-    /// Does a small piece of work. Returns the path that it was for, and a step if one is due. `None` at the end.
+    /// Does a small piece of work. Returns the path that it was for, and a step if one is due.
+    /// `None` at the end.
     pub fn next(&mut self, tree: &DataTree) -> Option<(String, Option<Restore>)> {
         let (path, visit) = self.visits.pop()?;
         match visit {
@@ -212,7 +221,8 @@ impl<'a> Comparison<'a> {
             .extend(children(path, node).map(|child| (child, Visit::Remove)));
     }
 
-    /// The old children go before the ACL changes, and the new ones come after, because the ACL also protects their names.
+    /// The old children go before the ACL changes, and the new ones come after, because the ACL
+    /// also protects their names.
     fn mend(&mut self, tree: &DataTree, path: &str, now: Option<Node<'_>>, wanted: Node<'_>) {
         let floor = self.floors.get(path).max(self.replaced.get(path));
         let mut own = Vec::from_iter(now.is_none().then(|| self.creation(tree, path, wanted)));
@@ -268,8 +278,9 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// The steps for a node's data and ACL. Neither the old nor the new data is ever under the other's ACL. They name the least version
-/// that may result; the leader also keeps it above the one that the node has by then.
+/// The steps for a node's data and ACL. Neither the old nor the new data is ever under the other's
+/// ACL. They name the least version that may result; the leader also keeps it above the one that
+/// the node has by then.
 fn steps(path: &str, now: Option<Node<'_>>, wanted: Node<'_>, floor: Floor) -> Vec<Restore> {
     let (has, stat) = (
         now.map(|it| it.persisted()).unwrap_or_default(),

@@ -1,12 +1,14 @@
-//! Tells if another tree can be a later state of this one. Zxids cannot: an ensemble that has lost its data uses them again.
+//! Tells if another tree can be a later state of this one. Zxids cannot: an ensemble that has lost
+//! its data uses them again.
 
 use super::{DataTree, NodeId, Owner};
 
 impl DataTree {
     /// The path of a node whose state here cannot have led to `later`, if there is one.
     ///
-    /// Every change counts in a version, so the versions must explain all differences. A busy stranger may have high versions, too.
-    /// So a tree without any of our persistent nodes counts as a stranger, although clients may have deleted them all.
+    /// Every change counts in a version, so the versions must explain all differences. A busy
+    /// stranger may have high versions, too. So a tree without any of our persistent nodes counts
+    /// as a stranger, although clients may have deleted them all.
     #[must_use]
     pub fn lost_in(&self, later: &Self) -> Option<String> {
         if mutant!(StandbyTakesAnySnapshot) {
@@ -40,7 +42,8 @@ impl DataTree {
             .map(|id| self.path_of(id))
     }
 
-    /// The child of `parent` in `other` that has the name of our node, and was created by the same transaction.
+    /// The child of `parent` in `other` that has the name of our node, and was created by the same
+    /// transaction.
     fn twin(&self, id: NodeId, other: &Self, parent: NodeId) -> Option<NodeId> {
         let found = other.nodes.child(parent, self.nodes.name(id))?;
         let (ours, theirs) = (self.nodes.stat(id), other.nodes.stat(found));

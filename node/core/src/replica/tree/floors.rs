@@ -1,5 +1,6 @@
-//! The highest versions and sequence numbers that paths are known to have had. A restore stays above them, so that a write with a
-//! stale version fails, and no sequential name is given twice. Numbers that have wrapped around do not count.
+//! The highest versions and sequence numbers that paths are known to have had. A restore stays
+//! above them, so that a write with a stale version fails, and no sequential name is given twice.
+//! Numbers that have wrapped around do not count.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,8 @@ impl Floors {
         self.note_if(txn, &|_| true);
     }
 
-    /// The same for some paths only. With those of the tree to restore, a long log takes no more memory than a short one.
+    /// The same for some paths only. With those of the tree to restore, a long log takes no more
+    /// memory than a short one.
     pub fn note_if(&mut self, txn: &Txn, matters: &impl Fn(&str) -> bool) {
         let mut raise = |path: &str, numbers| {
             if matters(path) {

@@ -1,4 +1,5 @@
-//! The digest that the tree will have after some transactions. It follows the rules of `apply`, and changes nothing.
+//! The digest that the tree will have after some transactions. It follows the rules of `apply`, and
+//! changes nothing.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +12,8 @@ use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::replica::path;
 
 impl DataTree {
-    /// The digest after these transactions, which a leader has checked against this tree. `None` if digests are off, or if
-    /// a session ends without a list of its nodes.
+    /// The digest after these transactions, which a leader has checked against this tree. `None` if
+    /// digests are off, or if a session ends without a list of its nodes.
     #[must_use]
     pub fn digest_after<'a>(
         &'a self,

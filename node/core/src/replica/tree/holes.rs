@@ -1,9 +1,11 @@
 //! The holes that deleted and resized nodes and ACLs leave in the allocator's pages.
 //!
-//! A page holds allocations of one size, and goes back only when it is empty. So a tree whose values grow a little, in any order, would take
-//! twice what is counted. The allocator fills its oldest pages first, so copying all small allocations packs them again.
+//! A page holds allocations of one size, and goes back only when it is empty. So a tree whose
+//! values grow a little, in any order, would take twice what is counted. The allocator fills its
+//! oldest pages first, so copying all small allocations packs them again.
 
-/// The freed memory that nothing of the same size has taken again. That is an upper bound: some of its pages are empty.
+/// The freed memory that nothing of the same size has taken again. That is an upper bound: some of
+/// its pages are empty.
 #[derive(Debug)]
 pub(super) struct Holes {
     by_size: Box<[u32; SHARES_PAGES / STEP]>,
@@ -69,7 +71,8 @@ impl Holes {
         self.next = Some(0);
     }
 
-    /// The slot at which to go on, and the one to reach so that this share of all up to `end` is done.
+    /// The slot at which to go on, and the one to reach so that this share of all up to `end` is
+    /// done.
     pub(super) fn due(&self, end: u32, share: f64) -> Option<(u32, u32)> {
         let next = self.next?;
         Some((
@@ -86,8 +89,8 @@ impl Holes {
 /// From this size on, an allocation has pages of its own.
 pub(super) const SHARES_PAGES: usize = 16 * 1024;
 
-/// The copying in one step: about a millisecond, and many times what the thread's cache holds. The originals are freed together,
-/// because that cache would hand each one out for the next copy.
+/// The copying in one step: about a millisecond, and many times what the thread's cache holds. The
+/// originals are freed together, because that cache would hand each one out for the next copy.
 pub(super) const WORK_BYTES: usize = 2 << 20;
 
 const STEP: usize = 16;

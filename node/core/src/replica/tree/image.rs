@@ -1,10 +1,12 @@
-//! Reads the body of a snapshot (docs/reference/protocol.md §5.5, items 2 to 5) from pieces of any size.
+//! Reads the body of a snapshot (docs/reference/protocol.md §5.5, items 2 to 5) from pieces of any
+//! size.
 //!
-//! Memory for a field is allocated only once its bytes have arrived, so a broken stream cannot claim more than it
-//! sends.
+//! Memory for a field is allocated only once its bytes have arrived, so a broken stream cannot
+//! claim more than it sends.
 //!
-//! Nodes take three steps: the reader cuts them into batches, each [`Batch`] is decoded, and the reader places the results in
-//! order. [`ImageReader::feed`] takes all three. A caller with threads can decode many batches at once.
+//! Nodes take three steps: the reader cuts them into batches, each [`Batch`] is decoded, and the
+//! reader places the results in order. [`ImageReader::feed`] takes all three. A caller with threads
+//! can decode many batches at once.
 
 mod batch;
 mod skimmer;
@@ -118,8 +120,8 @@ impl ImageReader {
         }
     }
 
-    /// Leaves out the ephemeral nodes that look like nodes with a time to live. Only server 255 has such sessions, and only
-    /// without extended types. Use it if the writer's settings are unknown.
+    /// Leaves out the ephemeral nodes that look like nodes with a time to live. Only server 255 has
+    /// such sessions, and only without extended types. Use it if the writer's settings are unknown.
     #[must_use]
     pub fn without_false_ttl_nodes(self) -> Self {
         let left_out = Some(BTreeSet::new());
@@ -369,7 +371,8 @@ fn forget(tree: &mut DataTree, id: NodeId, path: &str) {
     tree.unlist_owner(id);
 }
 
-/// Reads fields from the front of a slice. Fails with [`DecodeError::Short`] if the rest has yet to arrive.
+/// Reads fields from the front of a slice. Fails with [`DecodeError::Short`] if the rest has yet to
+/// arrive.
 struct Cursor<'a>(&'a [u8]);
 
 impl<'a> Cursor<'a> {

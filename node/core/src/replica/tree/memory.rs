@@ -1,4 +1,5 @@
-//! The memory that a tree takes. It is counted, so all servers get the same number, and a delete lowers it at once.
+//! The memory that a tree takes. It is counted, so all servers get the same number, and a delete
+//! lowers it at once.
 
 pub(crate) use super::acls::acl_bytes;
 pub(crate) use super::znode::EXTRA_BYTES;
@@ -43,7 +44,8 @@ impl DataTree {
         self.is_compacting() || self.hole_bytes() + movable > slack
     }
 
-    /// Takes a step, if one is needed. It keeps pace with new holes, so that a compaction is over before they take `slack` again.
+    /// Takes a step, if one is needed. It keeps pace with new holes, so that a compaction is over
+    /// before they take `slack` again.
     pub(crate) fn compact(&mut self, slack: usize) {
         self.peak = self.peak.max(self.memory_bytes());
         if !self.needs_compaction(slack) {
@@ -94,7 +96,8 @@ impl DataTree {
         }
     }
 
-    /// The slack for a replay. It is larger than a running server's, because no client has buffers meanwhile.
+    /// The slack for a replay. It is larger than a running server's, because no client has buffers
+    /// meanwhile.
     #[must_use]
     pub fn slack_in_replay(&self) -> usize {
         if mutant!(ReplayLeavesHoles) {
@@ -107,7 +110,8 @@ impl DataTree {
         2 * budget.slack()
     }
 
-    /// The largest size that the tree had while its log was replayed. The next start needs that much, too.
+    /// The largest size that the tree had while its log was replayed. The next start needs that
+    /// much, too.
     #[must_use]
     pub fn replayed_peak(&self) -> usize {
         self.peak
@@ -118,7 +122,8 @@ impl DataTree {
         self.acls.contains(list)
     }
 
-    /// The largest child of the root, or the deepest node below it that still has most of its size. ACLs do not count.
+    /// The largest child of the root, or the deepest node below it that still has most of its size.
+    /// ACLs do not count.
     #[must_use]
     pub fn largest_subtree(&self) -> String {
         /// Writes wait meanwhile, and a parent with more children is what a person looks for.

@@ -1,8 +1,9 @@
 //! The replicated tree of znodes, which transactions change and reads query.
 //!
-//! It does not know that there are other servers. It holds no sessions, only which nodes belong to which session.
-//! Transactions enter through [`apply`](DataTree::apply). A snapshot is taken in chunks. The tree may change in
-//! between, but each node is written as it was when the snapshot began (`snapshot`).
+//! It does not know that there are other servers. It holds no sessions, only which nodes belong to
+//! which session. Transactions enter through [`apply`](DataTree::apply). A snapshot is taken in
+//! chunks. The tree may change in between, but each node is written as it was when the snapshot
+//! began (`snapshot`).
 
 mod acls;
 mod apply;
@@ -95,15 +96,18 @@ pub struct DataTree {
     acls: AclCache,
     /// Ephemeral nodes, by session.
     ephemerals: BTreeSet<(SessionId, NodeId)>,
-    /// Their number and size for each session that has any; see [`ephemeral_bytes`](Self::ephemeral_bytes).
+    /// Their number and size for each session that has any; see
+    /// [`ephemeral_bytes`](Self::ephemeral_bytes).
     owned: BTreeMap<SessionId, (usize, usize)>,
     /// Containers and TTL nodes.
     expiring: BTreeSet<NodeId>,
-    /// The node `/zookeeper/quota`, if the tree may contain a quota. Otherwise changes skip the lookup.
+    /// The node `/zookeeper/quota`, if the tree may contain a quota. Otherwise changes skip the
+    /// lookup.
     quotas: Option<NodeId>,
     digest: i64,
-    /// Cached hashes of path and data, for nodes with much data. Each new or deleted child changes its parent's
-    /// digest, but not this part of it. And one transaction can delete thousands of such nodes.
+    /// Cached hashes of path and data, for nodes with much data. Each new or deleted child changes
+    /// its parent's digest, but not this part of it. And one transaction can delete thousands of
+    /// such nodes.
     content_hashes: BTreeMap<NodeId, crc32fast::Hasher>,
     /// Characters of all paths and bytes of all data.
     data_size: i64,
@@ -164,8 +168,8 @@ impl DataTree {
         self.attach(zookeeper, "config", Some(b""), acl, &stat)
     }
 
-    /// Links a new node, and lists it among the ephemeral or expiring nodes if it is one. The caller updates the
-    /// parent's stat, the digest and the quotas.
+    /// Links a new node, and lists it among the ephemeral or expiring nodes if it is one. The
+    /// caller updates the parent's stat, the digest and the quotas.
     fn attach(
         &mut self,
         parent: NodeId,
@@ -255,7 +259,8 @@ impl DataTree {
         Finder { tree: self, parent }
     }
 
-    /// The number of nodes as ZooKeeper counts them: the root counts twice, because it has two names.
+    /// The number of nodes as ZooKeeper counts them: the root counts twice, because it has two
+    /// names.
     #[must_use]
     pub fn node_count(&self) -> usize {
         self.nodes.len() + 1
@@ -327,9 +332,9 @@ impl DataTree {
         self.owned.get(&session).map_or(0, |it| it.1)
     }
 
-    /// Iterates over the containers and TTL nodes, starting at `from`. Each comes with its path if it may be deleted by
-    /// now (docs/reference/protocol.md §2.5). `never_used_ms` is how long a container may wait for its first child; 0 means
-    /// forever.
+    /// Iterates over the containers and TTL nodes, starting at `from`. Each comes with its path if
+    /// it may be deleted by now (docs/reference/protocol.md §2.5). `never_used_ms` is how long a
+    /// container may wait for its first child; 0 means forever.
     pub fn expiring(
         &self,
         from: ScanPosition,
@@ -361,8 +366,8 @@ impl DataTree {
         String::from_utf8(path).expect("names come from strings")
     }
 
-    /// Writes a configuration into its node. This is not a transaction, so no log contains it. Version and time are set
-    /// as ZooKeeper sets them.
+    /// Writes a configuration into its node. This is not a transaction, so no log contains it.
+    /// Version and time are set as ZooKeeper sets them.
     pub fn set_config(&mut self, text: &str, version: Zxid, time: i64) {
         let id = match self.nodes.find(path::CONFIG.as_bytes()) {
             Some(id) => id,
@@ -517,7 +522,8 @@ impl<'a> Node<'a> {
         self.tree.nodes.num_children(self.id)
     }
 
-    /// The names of its children, in no particular order. They are UTF-8, but to check that again would take longer than to list them.
+    /// The names of its children, in no particular order. They are UTF-8, but to check that again
+    /// would take longer than to list them.
     pub fn children(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         let nodes = &self.tree.nodes;
         nodes.children(self.id).map(|id| nodes.name(id))

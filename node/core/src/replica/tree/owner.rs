@@ -1,4 +1,5 @@
-//! The meanings of `ephemeralOwner` (docs/reference/protocol.md §2.5): a session, a container, a time to live, or nothing.
+//! The meanings of `ephemeralOwner` (docs/reference/protocol.md §2.5): a session, a container, a
+//! time to live, or nothing.
 
 use crate::proto::txn::CreateOp;
 use crate::zxid::SessionId;
@@ -36,7 +37,8 @@ impl Owner {
         }
     }
 
-    /// Decodes the field of the stat. Without extended types, a value that would mean a time to live is a session.
+    /// Decodes the field of the stat. Without extended types, a value that would mean a time to
+    /// live is a session.
     #[must_use]
     pub fn decode(owner: i64, extended_types: bool) -> Self {
         let is_ttl = (owner >> 56) & 0xff == EXTENDED && (owner >> 40) & 0xffff == TTL_FEATURE;

@@ -12,8 +12,9 @@ use crate::replica::path;
 const LIMITS: &str = "zookeeper_limits";
 const STATS: &str = "zookeeper_stats";
 
-/// The limits that are enforced. Other keys are ignored: a client with write access below `/zookeeper/quota` could add
-/// many of them, and every write in the subtree would have to parse them all.
+/// The limits that are enforced. Other keys are ignored: a client with write access below
+/// `/zookeeper/quota` could add many of them, and every write in the subtree would have to parse
+/// them all.
 const ENFORCED_KEYS: [&str; 2] = ["byteHardLimit", "countHardLimit"];
 
 /// Numbers of nodes and bytes, as limits or as usage. −1 means no limit.
@@ -103,7 +104,8 @@ pub struct Quota {
     pub usage: StatsTrack,
 }
 
-/// The subtree that a limits or stats node applies to, if `path` is such a node with the given name.
+/// The subtree that a limits or stats node applies to, if `path` is such a node with the given
+/// name.
 fn limited_subtree<'a>(path: &'a str, name: &str) -> Option<&'a str> {
     let inner = path.strip_prefix(path::QUOTA)?;
     inner.strip_suffix(name)?.strip_suffix('/')
@@ -137,8 +139,8 @@ impl DataTree {
         })
     }
 
-    /// All quotas, as far as they are among the first `most` nodes below `/zookeeper/quota`. Leaves out those with very long
-    /// or deep paths or long texts, which would be costly to look at.
+    /// All quotas, as far as they are among the first `most` nodes below `/zookeeper/quota`. Leaves
+    /// out those with very long or deep paths or long texts, which would be costly to look at.
     #[must_use]
     pub fn all_quotas(&self, most: usize) -> Vec<Quota> {
         let Some(top) = self.quotas else {

@@ -1,5 +1,5 @@
-//! A restore into a running ensemble, as the session that makes it sees it. It has no I/O and no clock: a driver sends the steps,
-//! passes on the answers, and decides how long to wait.
+//! A restore into a running ensemble, as the session that makes it sees it. It has no I/O and no
+//! clock: a driver sends the steps, passes on the answers, and decides how long to wait.
 //!
 //! ```text
 //!   New ──End──► Probing ──Begin──► Beginning ──► Walking ──► Written ──EndSessions──► Ending ──► Finishing
@@ -7,8 +7,9 @@
 //!                                                  └───┘         └──── SessionsLeft ◄────┘
 //! ```
 //!
-//! Only a restore of the whole tree ends sessions. That comes after the writes, so that none is left that has seen the earlier tree.
-//! `Finishing` restores what their ephemeral nodes were in the way of, if it can see that they are gone.
+//! Only a restore of the whole tree ends sessions. That comes after the writes, so that none is
+//! left that has seen the earlier tree. `Finishing` restores what their ephemeral nodes were in the
+//! way of, if it can see that they are gone.
 
 use std::collections::VecDeque;
 
@@ -94,7 +95,8 @@ impl<'a> Restoration<'a> {
         }
     }
 
-    /// Replaces the floors of the scope. At [`Task::Begun`], the log has all that clients were told before.
+    /// Replaces the floors of the scope. At [`Task::Begun`], the log has all that clients were told
+    /// before.
     pub fn stay_above(&mut self, floors: &'a Floors) {
         self.scope.floors = floors;
     }
@@ -180,5 +182,6 @@ impl<'a> Restoration<'a> {
     }
 }
 
-/// The first walk writes, and the second finds no difference. The others are for what clients change in between.
+/// The first walk writes, and the second finds no difference. The others are for what clients
+/// change in between.
 const WALKS: usize = 4;

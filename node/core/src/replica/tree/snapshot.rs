@@ -1,12 +1,12 @@
 //! Snapshots that are consistent at one zxid while the tree keeps changing.
 //!
-//! A snapshot keeps one bit per slot: written or not. Slots are written in order, each after its ancestors. If a node
-//! is about to change or to be deleted before its turn, it is written first, as it was. A node that is created after
-//! the snapshot began counts as written. So only nodes that change in the meantime are copied, and several snapshots
-//! can be in progress.
+//! A snapshot keeps one bit per slot: written or not. Slots are written in order, each after its
+//! ancestors. If a node is about to change or to be deleted before its turn, it is written first,
+//! as it was. A node that is created after the snapshot began counts as written. So only nodes that
+//! change in the meantime are copied, and several snapshots can be in progress.
 //!
-//! If the parent of such a node is not written yet, the copy waits for its turn. Each record has a whole path, so the
-//! ancestors of one node can take gigabytes.
+//! If the parent of such a node is not written yet, the copy waits for its turn. Each record has a
+//! whole path, so the ancestors of one node can take gigabytes.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -34,8 +34,8 @@ const SAVED_BYTES: usize = 80;
 /// The snapshots in progress.
 #[derive(Debug, Default)]
 pub(super) struct Snapshots {
-    /// The cells let a snapshot advance while clients read the tree. They are no locks: each snapshot has one reader, and a change
-    /// has the whole tree to itself.
+    /// The cells let a snapshot advance while clients read the tree. They are no locks: each
+    /// snapshot has one reader, and a change has the whole tree to itself.
     active: Vec<(SnapshotId, AtomicRefCell<Snapshot>)>,
     next: u64,
     /// The most bytes that the copies of all snapshots may take.
@@ -55,7 +55,8 @@ struct Snapshot {
     head: Vec<u8>,
     /// The ACLs that are not handed out yet. They come before all nodes.
     acls: AclListing,
-    /// Nodes that were written early. In one buffer, they would be in memory twice whenever that grows or is handed out.
+    /// Nodes that were written early. In one buffer, they would be in memory twice whenever that
+    /// grows or is handed out.
     early: VecDeque<Box<[u8]>>,
     /// Their size.
     early_bytes: usize,
@@ -63,7 +64,8 @@ struct Snapshot {
     large_bytes: usize,
     /// Nodes after those that are written but not yet handed out.
     pending: Vec<u8>,
-    /// The copies that wait for their turn, each with its parent. Their slots may be vacant or used again.
+    /// The copies that wait for their turn, each with its parent. Their slots may be vacant or used
+    /// again.
     saved: BTreeMap<NodeId, (NodeId, Vec<u8>)>,
     /// Their size.
     saved_bytes: usize,
@@ -193,10 +195,11 @@ impl Snapshots {
         }
     }
 
-    /// Gives up the snapshot with the most copies if all have too many. Its reader is slower than the writes, and it could come to
-    /// hold a second tree.
+    /// Gives up the snapshot with the most copies if all have too many. Its reader is slower than
+    /// the writes, and it could come to hold a second tree.
     ///
-    /// The copy of a large node that is deleted only takes the node's place. One `multi` may delete more than any reader takes at once.
+    /// The copy of a large node that is deleted only takes the node's place. One `multi` may delete
+    /// more than any reader takes at once.
     fn make_room(&mut self, large_bytes: usize) {
         self.copied = self.each().map(|it| it.copied()).sum();
         let before = self.each().map(|it| it.large_bytes).max().unwrap_or(0);
@@ -211,8 +214,9 @@ impl Snapshots {
     }
 }
 
-/// Makes the records of one snapshot. Siblings often follow each other, so it keeps the last parent's path. That cannot be
-/// out of date: if the parent's slot is used again, its new children are not in this snapshot.
+/// Makes the records of one snapshot. Siblings often follow each other, so it keeps the last
+/// parent's path. That cannot be out of date: if the parent's slot is used again, its new children
+/// are not in this snapshot.
 #[derive(Debug, Default)]
 struct Encoder {
     parent: Option<NodeId>,
@@ -303,8 +307,9 @@ impl DataTree {
         id
     }
 
-    /// Appends the next part of a snapshot to `out`: at most `nodes_max` nodes, plus those that had to be written
-    /// early. Returns true if it was the last part. Only one thread at a time may ask for the same snapshot.
+    /// Appends the next part of a snapshot to `out`: at most `nodes_max` nodes, plus those that had
+    /// to be written early. Returns true if it was the last part. Only one thread at a time may ask
+    /// for the same snapshot.
     pub fn snapshot_chunk(&self, id: SnapshotId, nodes_max: usize, out: &mut Vec<u8>) -> bool {
         let found = self.snapshots.active.iter().find(|(own, _)| *own == id);
         let (_, cell) = found.expect("a snapshot is asked for between its beginning and end");
@@ -340,7 +345,8 @@ impl DataTree {
         false
     }
 
-    /// Limits the copies of changed nodes that snapshots keep. From then on, ask [`has_snapshot`](Self::has_snapshot) before each chunk.
+    /// Limits the copies of changed nodes that snapshots keep. From then on, ask
+    /// [`has_snapshot`](Self::has_snapshot) before each chunk.
     pub(crate) fn limit_copies(&mut self, bytes: usize) {
         self.snapshots.room = Some(bytes);
     }
@@ -351,7 +357,8 @@ impl DataTree {
         self.snapshots.active.iter().any(|(own, _)| *own == id)
     }
 
-    /// True if a snapshot should be read on at once, because the copies would soon be too many. Only its reader may ask.
+    /// True if a snapshot should be read on at once, because the copies would soon be too many.
+    /// Only its reader may ask.
     #[must_use]
     pub fn is_snapshot_urgent(&self, id: SnapshotId) -> bool {
         let Snapshots {

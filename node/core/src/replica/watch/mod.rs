@@ -1,7 +1,8 @@
 //! Watches: which connection waits for which change (docs/reference/protocol.md §2.8).
 //!
-//! Each watched path is stored once, with a small sorted vector of watchers. A watcher is a connection's slot and its
-//! modes in the two tables, *data* and *child*. Each connection knows its paths, so closing it needs no search.
+//! Each watched path is stored once, with a small sorted vector of watchers. A watcher is a
+//! connection's slot and its modes in the two tables, *data* and *child*. Each connection knows its
+//! paths, so closing it needs no search.
 
 mod restored;
 mod table;
@@ -25,7 +26,8 @@ pub enum WatchKind {
     Child,
     /// Lasts until it is removed, at one path.
     Persistent,
-    /// Lasts until it is removed, at a path and everything below it. Never fires for a change of children.
+    /// Lasts until it is removed, at a path and everything below it. Never fires for a change of
+    /// children.
     Recursive,
 }
 
@@ -98,14 +100,16 @@ const DATA_PERSISTENT: u8 = 2;
 const RECURSIVE: u8 = 4;
 const CHILD: u8 = 8;
 const CHILD_PERSISTENT: u8 = 16;
-/// One-time watches whose event waits for a login, by the list of `setWatches` that they belong in. They are in neither table.
+/// One-time watches whose event waits for a login, by the list of `setWatches` that they belong in.
+/// They are in neither table.
 const SILENCED_DATA: u8 = 32;
 const SILENCED_CREATION: u8 = 64;
 const SILENCED_CHILD: u8 = 128;
 const SILENCED: u8 = SILENCED_DATA | SILENCED_CREATION | SILENCED_CHILD;
 const DATA_TABLE: u8 = DATA | DATA_PERSISTENT | RECURSIVE;
 const CHILD_TABLE: u8 = CHILD | CHILD_PERSISTENT;
-/// What counts and lists show as each table. They need no login, so a watch that fell out of them would tell when its node changed.
+/// What counts and lists show as each table. They need no login, so a watch that fell out of them
+/// would tell when its node changed.
 const SHOWN_DATA: u8 = DATA_TABLE | SILENCED_DATA | SILENCED_CREATION;
 const SHOWN_CHILD: u8 = CHILD_TABLE | SILENCED_CHILD;
 

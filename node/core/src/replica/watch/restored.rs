@@ -1,7 +1,9 @@
-//! Restores the watches of a client that reconnects (`setWatches`), and keeps the events that it may not hear yet.
+//! Restores the watches of a client that reconnects (`setWatches`), and keeps the events that it
+//! may not hear yet.
 //!
-//! A client may restore its watches before it logs in. An event about a node that it may not read would tell a stranger about
-//! that node, and to drop the event would cost the owner a watch. So the one-time watch stays, marked as *silenced*:
+//! A client may restore its watches before it logs in. An event about a node that it may not read
+//! would tell a stranger about that node, and to drop the event would cost the owner a watch. So
+//! the one-time watch stays, marked as *silenced*:
 //!
 //! ```text
 //!   setWatches ──unchanged──► armed ──a change that it may read──► event
@@ -9,8 +11,9 @@
 //!       └─changed, unreadable─► silenced ──a login that may read─────┘
 //! ```
 //!
-//! `checkWatches` and `removeWatches` treat both states alike, because the difference would tell when the node has changed.
-//! Persistent watches need none of this: they never hear of the time before a client is back.
+//! `checkWatches` and `removeWatches` treat both states alike, because the difference would tell
+//! when the node has changed. Persistent watches need none of this: they never hear of the time
+//! before a client is back.
 
 use std::collections::BTreeSet;
 
@@ -42,8 +45,9 @@ pub(crate) enum Access {
 }
 
 impl WatchTable {
-    /// Registers the watches of a reconnecting client (`setWatches2`). Where it has missed a change that it may read, returns the
-    /// event instead. A missing node is no secret, because `exists` tells everybody of it.
+    /// Registers the watches of a reconnecting client (`setWatches2`). Where it has missed a change
+    /// that it may read, returns the event instead. A missing node is no secret, because `exists`
+    /// tells everybody of it.
     pub(crate) fn set_watches(
         &mut self,
         tree: &DataTree,
@@ -93,7 +97,8 @@ impl WatchTable {
         missed
     }
 
-    /// True if a connection has restored a one-time watch on a node that it could not read, whether that had changed or not.
+    /// True if a connection has restored a one-time watch on a node that it could not read, whether
+    /// that had changed or not.
     pub(crate) fn has_closed(&self, connection: ConnectionId) -> bool {
         self.restored(connection).is_some_and(|it| it.has_closed)
     }
@@ -112,8 +117,8 @@ impl WatchTable {
             .is_some_and(|it| it.due_from.is_some())
     }
 
-    /// Checks about as many of them as one part of a `setWatches` has, and returns the events that the client may hear now.
-    /// `access` gets each path, with its node if there is one.
+    /// Checks about as many of them as one part of a `setWatches` has, and returns the events that
+    /// the client may hear now. `access` gets each path, with its node if there is one.
     pub(crate) fn check_due(
         &mut self,
         tree: &DataTree,
@@ -168,7 +173,8 @@ impl WatchTable {
     }
 }
 
-/// The event for a watch that has missed a change, by whether its node exists now. `None` if it goes on waiting.
+/// The event for a watch that has missed a change, by whether its node exists now. `None` if it
+/// goes on waiting.
 fn event_of(mode: u8, exists: bool) -> Option<EventType> {
     match (mode, exists) {
         (SILENCED_CREATION, false) => None,

@@ -76,7 +76,8 @@ impl WatchTable {
         Self::default()
     }
 
-    /// An empty table with seeded hashing: clients choose the paths, and must not be able to provoke collisions.
+    /// An empty table with seeded hashing: clients choose the paths, and must not be able to
+    /// provoke collisions.
     #[must_use]
     pub fn with_seed(seed: Seed) -> Self {
         Self {
@@ -114,7 +115,8 @@ impl WatchTable {
         before == 0
     }
 
-    /// Removes watches of ended connections. Those count towards no limit, so they must go faster than others come.
+    /// Removes watches of ended connections. Those count towards no limit, so they must go faster
+    /// than others come.
     fn make_room(&mut self, bytes: usize) {
         while self.removed_ahead < bytes
             && let Some(at) = self.next_of_ended()
@@ -153,7 +155,8 @@ impl WatchTable {
         self.by_path.find(hash, is_it)
     }
 
-    /// The watched ones among `path` and its ancestors. The paths of those that are not wanted are not even compared.
+    /// The watched ones among `path` and its ancestors. The paths of those that are not wanted are
+    /// not even compared.
     pub(super) fn find_ancestors(&self, path: &str, wanted: impl Fn(u32) -> bool) -> Vec<u32> {
         let ancestors = self.seed.of_ancestors(path).into_iter();
         ancestors
@@ -248,7 +251,8 @@ impl WatchTable {
     fn forget_path_if_unwatched(&mut self, at: u32) {
         let watched = &mut self.watched[at];
         if !watched.watchers.is_empty() {
-            // Spare capacity is charged to no connection, so free it. Shrinking in place would fragment the heap.
+            // Spare capacity is charged to no connection, so free it. Shrinking in place would
+            // fragment the heap.
             if watched.watchers.capacity() > 4 * watched.watchers.len() {
                 watched.watchers = watched.watchers.to_vec();
             }
@@ -260,7 +264,8 @@ impl WatchTable {
         }
     }
 
-    /// Notes that a connection has ended. It gets no more events, and each watch that others add removes some of its own.
+    /// Notes that a connection has ended. It gets no more events, and each watch that others add
+    /// removes some of its own.
     pub fn end(&mut self, id: ConnectionId) {
         if let Some(slot) = self.by_id.get(&id) {
             self.connections[*slot as usize].has_ended = true;
@@ -274,8 +279,8 @@ impl WatchTable {
         !self.ended.is_empty()
     }
 
-    /// Removes about `most` watches of ended connections. A long or much watched path counts as several. There can be millions,
-    /// and no events go out while this runs.
+    /// Removes about `most` watches of ended connections. A long or much watched path counts as
+    /// several. There can be millions, and no events go out while this runs.
     pub fn remove_ended(&mut self, most: usize) {
         let mut work = 0;
         while work < most
@@ -297,7 +302,8 @@ impl WatchTable {
         }
     }
 
-    /// Removes all ended connections from a path, and returns their number. To remove one at a time would move all others each time.
+    /// Removes all ended connections from a path, and returns their number. To remove one at a time
+    /// would move all others each time.
     fn remove_ended_at(&mut self, at: u32) -> usize {
         let before = self.watched[at].watchers.len();
         self.take_from_all(at, |_, it| if it.has_ended { u8::MAX } else { 0 });
@@ -305,7 +311,8 @@ impl WatchTable {
         before - self.watched[at].watchers.len()
     }
 
-    /// Removes the `modes` of each watcher of a path. Connections without any watch left become `idle`.
+    /// Removes the `modes` of each watcher of a path. Connections without any watch left become
+    /// `idle`.
     pub(super) fn take_from_all(
         &mut self,
         at: u32,
@@ -389,7 +396,8 @@ impl WatchTable {
         }
     }
 
-    /// Pairs of connection and path in both tables, for the metric `watch_count`. Takes constant time.
+    /// Pairs of connection and path in both tables, for the metric `watch_count`. Takes constant
+    /// time.
     #[must_use]
     pub fn watch_count(&self) -> usize {
         self.data + self.child

@@ -13,9 +13,10 @@ use crate::replica::path;
 use crate::replica::tree::{Change, ChangeKind};
 
 impl WatchTable {
-    /// Appends the events that a transaction's changes trigger to `fired`, in order. `may_read` tells whether a
-    /// connection may read a node with this ACL and path. If it may not, it gets no event, and its one-time watch is used up, as
-    /// with Apache. Only if it has restored watches, and so may be about to log in, is the watch [silenced](super::restored) instead.
+    /// Appends the events that a transaction's changes trigger to `fired`, in order. `may_read`
+    /// tells whether a connection may read a node with this ACL and path. If it may not, it gets no
+    /// event, and its one-time watch is used up, as with Apache. Only if it has restored watches,
+    /// and so may be about to log in, is the watch [silenced](super::restored) instead.
     pub fn trigger(
         &mut self,
         changes: &[Change],
@@ -55,7 +56,8 @@ impl WatchTable {
         self.release_idle();
     }
 
-    /// Gives back the `spent` watches of the connections that were `denied` their event. Both lists are sorted.
+    /// Gives back the `spent` watches of the connections that were `denied` their event. Both lists
+    /// are sorted.
     #[inline]
     fn silence(&mut self, path: &str, mode: u8, spent: &[u32], denied: &[u32]) {
         for slot in denied {
@@ -65,8 +67,9 @@ impl WatchTable {
         }
     }
 
-    /// The connections that these changes would send an event to. If finding them takes too long, all that have a watch.
-    /// Their watches stay: there can be millions, so they are removed in parts when the connections have closed.
+    /// The connections that these changes would send an event to. If finding them takes too long,
+    /// all that have a watch. Their watches stay: there can be millions, so they are removed in
+    /// parts when the connections have closed.
     pub fn concerned(&self, changes: &[Change]) -> Vec<ConnectionId> {
         if changes.is_empty() {
             return Vec::new();
@@ -130,10 +133,11 @@ impl WatchTable {
         denied
     }
 
-    /// Returns the connections that an event in a table reaches, sorted, and removes their one-time watches there.
-    /// Connections without any watch left keep their slot until [`release_idle`](Self::release_idle).
-    /// `at` is where the path was found. The event before may have left it vacant.
-    /// Those with restored watches that lose a one-time watch are also added to `spent`.
+    /// Returns the connections that an event in a table reaches, sorted, and removes their one-time
+    /// watches there. Connections without any watch left keep their slot until
+    /// [`release_idle`](Self::release_idle). `at` is where the path was found. The event before may
+    /// have left it vacant. Those with restored watches that lose a one-time watch are also added
+    /// to `spent`.
     fn take(&mut self, at: Option<u32>, path: &str, table: u8, spent: &mut Vec<u32>) -> Vec<u32> {
         let mut heard = Vec::new();
         if let Some(at) = at.filter(|at| !self.watched[*at].watchers.is_empty()) {

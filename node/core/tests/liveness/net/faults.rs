@@ -29,7 +29,8 @@ impl Net {
         }
     }
 
-    /// A server notices that its quorum connection to another one is broken. The other server does not.
+    /// A server notices that its quorum connection to another one is broken. The other server does
+    /// not.
     pub(crate) fn hangs_up(&mut self, id: ServerId, other: ServerId) {
         let mut ends = self.links.iter();
         let end = ends.find(|(x, y)| (x.0, y.0) == (id, other));
@@ -95,7 +96,8 @@ impl Net {
         }
     }
 
-    /// From now on, a suspended server wakes only for short moments, in which it reads what has arrived. Its timers do not fire.
+    /// From now on, a suspended server wakes only for short moments, in which it reads what has
+    /// arrived. Its timers do not fire.
     pub(crate) fn wake_to_read(&mut self, id: ServerId) {
         let server = self.servers.get_mut(&id).unwrap();
         server.only_reads = true;
@@ -113,7 +115,8 @@ impl Net {
         self.at(ms, id, What::Wake);
     }
 
-    /// Turns a forwarded request into a proposal, as a member does: a write that fails is committed, too. Other inputs pass.
+    /// Turns a forwarded request into a proposal, as a member does: a write that fails is
+    /// committed, too. Other inputs pass.
     pub(super) fn check_request(&self, id: ServerId, input: Input) -> Option<Input> {
         let peer = self.servers[&id].peer.as_ref()?;
         let request = match input {

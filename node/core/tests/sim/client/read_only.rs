@@ -1,4 +1,5 @@
-//! A client of a read-only server. It may see old data, so it takes nothing along from its other connections or to them.
+//! A client of a read-only server. It may see old data, so it takes nothing along from its other
+//! connections or to them.
 
 use node_core::proto::client::{ConnectResponse, Request};
 use node_core::proto::code::ErrorCode;

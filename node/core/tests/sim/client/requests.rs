@@ -66,8 +66,8 @@ impl Client {
         }
     }
 
-    /// An expected version: sometimes a random one, otherwise −1 for any. Clients that reuse request numbers always
-    /// take −1, so that the checkers can tell their requests apart.
+    /// An expected version: sometimes a random one, otherwise −1 for any. Clients that reuse
+    /// request numbers always take −1, so that the checkers can tell their requests apart.
     fn some_version(&self, rng: &mut Rng) -> i32 {
         if rng.one_in(3) && !self.recounts {
             rng.range(0, 4) as i32

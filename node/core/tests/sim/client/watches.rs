@@ -48,7 +48,8 @@ impl Client {
         })
     }
 
-    /// Checks a watch event: the change must have happened, and the client must have a watch for it.
+    /// Checks a watch event: the change must have happened, and the client must have a watch for
+    /// it.
     pub(super) fn heard_event(
         &mut self,
         checkers: &Checkers,
@@ -89,7 +90,8 @@ impl Client {
         }
     }
 
-    /// After `setWatches`, checks that no change was missed by the remaining watches, up to the server's zxid.
+    /// After `setWatches`, checks that no change was missed by the remaining watches, up to the
+    /// server's zxid.
     pub(super) fn watches_are_set(&mut self, checkers: &Checkers, sent: &SetWatches, zxid: Zxid) {
         let since = sent.relative_zxid;
         for watch in &mut self.watches {

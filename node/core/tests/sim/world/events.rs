@@ -146,7 +146,8 @@ impl World {
         }
     }
 
-    /// A learner reads a packet together with the proposals and commits that arrive right behind it.
+    /// A learner reads a packet together with the proposals and commits that arrive right behind
+    /// it.
     fn read_link(&mut self, end: (ServerId, u64, LinkId), first: Packet) {
         let mut packets = vec![first];
         while let Some(packet) = self.take_broadcast(end) {
@@ -161,7 +162,8 @@ impl World {
         }
     }
 
-    /// Removes a server's next event of this millisecond, if that is a proposal or a commit on this link.
+    /// Removes a server's next event of this millisecond, if that is a proposal or a commit on this
+    /// link.
     fn take_broadcast(&mut self, end: (ServerId, u64, LinkId)) -> Option<Packet> {
         let mut due = self.events.get(&self.now)?.iter().enumerate();
         let (place, event) = due.find(|(_, it)| self.concerns(it) == Some(end.0))?;

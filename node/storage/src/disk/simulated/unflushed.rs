@@ -1,9 +1,10 @@
 //! The data that a simulated disk has not flushed, and what a crash leaves of it.
 //!
-//! Each file has two contents: what the process sees, and what is on stable storage, with the writes between them in
-//! order. Directories likewise have visible names and durable names. Of everything that was not flushed, a crash
-//! keeps nothing, all, or any part that a real disk may keep: each sector as it was after some of the writes to it,
-//! and each change of a name independently.
+//! Each file has two contents: what the process sees, and what is on stable storage, with the
+//! writes between them in order. Directories likewise have visible names and durable names. Of
+//! everything that was not flushed, a crash keeps nothing, all, or any part that a real disk may
+//! keep: each sector as it was after some of the writes to it, and each change of a name
+//! independently.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -23,7 +24,8 @@ pub enum Keep {
     Some(u64),
 }
 
-/// The number of each file by its path. Comparing paths by their components took a fifteenth of the simulator's time.
+/// The number of each file by its path. Comparing paths by their components took a fifteenth of the
+/// simulator's time.
 pub(super) type Names = BTreeMap<OsString, u64>;
 
 /// The content of a file.
@@ -93,8 +95,8 @@ impl Write {
 }
 
 impl Content {
-    /// Applies a crash. Each sector is then as it was after some of the writes to it, and the length as it was after
-    /// some of its changes.
+    /// Applies a crash. Each sector is then as it was after some of the writes to it, and the
+    /// length as it was after some of its changes.
     pub(super) fn settle(&mut self, keep: Keep, dice: &mut Dice) {
         let waiting = std::mem::take(&mut self.waiting);
         let all = waiting.len() as u64;

@@ -50,7 +50,8 @@ impl OpenFile {
         })
     }
 
-    /// Reserves space for `needed` more bytes. A failure does no harm: the write itself shows whether there is room.
+    /// Reserves space for `needed` more bytes. A failure does no harm: the write itself shows
+    /// whether there is room.
     pub(super) fn reserve(&mut self, needed: u64, step: u64) {
         let Some(size) = padded_size(self.position + needed, self.size, step) else {
             return;
@@ -64,8 +65,9 @@ impl OpenFile {
         }
     }
 
-    /// Writes zeros behind a small batch of `needed` bytes, if it reaches the end of the earlier ones. The reserved space reads
-    /// as zeros anyway. But the first write to each of its blocks changes the file's metadata, which must be flushed, too.
+    /// Writes zeros behind a small batch of `needed` bytes, if it reaches the end of the earlier
+    /// ones. The reserved space reads as zeros anyway. But the first write to each of its blocks
+    /// changes the file's metadata, which must be flushed, too.
     pub(super) fn write_zeros(&mut self, needed: u64) -> Result<(), StorageError> {
         let (end, ahead) = (self.position + needed, limits::LOG_ZEROS_BYTES as u64);
         if end <= self.zeroed || needed > ahead / 16 || !self.published {
@@ -77,8 +79,8 @@ impl OpenFile {
         may_lag(written.map_err(StorageError::io("write", &self.path)))
     }
 
-    /// Notes in the header where the next flush begins. After a power failure any part of that flush may be on disk,
-    /// and that is not damage.
+    /// Notes in the header where the next flush begins. After a power failure any part of that
+    /// flush may be on disk, and that is not damage.
     pub(super) fn mark_begin(&mut self) -> Result<(), StorageError> {
         self.file
             .write_at(&begin_mark(self.position), BEGIN_MARK_AT)
@@ -106,8 +108,8 @@ impl OpenFile {
     }
 }
 
-/// New size of a file that is written up to `end`, or `None` if the reserved space still suffices. Like Apache, grows
-/// by whole steps as soon as there is no room for another small record.
+/// New size of a file that is written up to `end`, or `None` if the reserved space still suffices.
+/// Like Apache, grows by whole steps as soon as there is no room for another small record.
 fn padded_size(end: u64, size: u64, step: u64) -> Option<u64> {
     const SPARE: u64 = 4096;
     if step == 0 || end + SPARE < size {

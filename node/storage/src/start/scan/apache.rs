@@ -1,5 +1,6 @@
-//! Files that an Apache server has used. It leaves our notes as they are. So they claim too much if it has removed parts of
-//! our log, and too little if it has got a snapshot from a leader. Nothing here writes.
+//! Files that an Apache server has used. It leaves our notes as they are. So they claim too much if
+//! it has removed parts of our log, and too little if it has got a snapshot from a leader. Nothing
+//! here writes.
 
 use std::path::{Path, PathBuf};
 
@@ -28,7 +29,8 @@ pub(in crate::start) fn allow_removals(
 ) -> Result<Option<Truncation>, StorageError> {
     let files = dirs::log_files(dir)?;
     let Some(file) = files.iter().rfind(|file| file.zxid <= known.flushed) else {
-        // Only a purge removes all our files. It leaves a later one, and a snapshot that has what was in ours.
+        // Only a purge removes all our files. It leaves a later one, and a snapshot that has what
+        // was in ours.
         if !files.is_empty() {
             known.base = known.base.max(known.flushed);
         }
@@ -41,7 +43,8 @@ pub(in crate::start) fn allow_removals(
     if !lacks_end || reader.position() != reader.len() {
         return Ok(None);
     }
-    // A leader proposes only when its history is committed. So no truncation removes anything of an earlier epoch.
+    // A leader proposes only when its history is committed. So no truncation removes anything of an
+    // earlier epoch.
     let ends = log_ends::read(dir)?;
     let listed = ends.iter().flat_map(|end| [end.first, end.last]);
     let committed = listed.filter(|zxid| zxid.epoch() < known.flushed.epoch());
@@ -52,15 +55,17 @@ pub(in crate::start) fn allow_removals(
     Ok(is_new.then_some(Truncation { last, file, len }))
 }
 
-/// Returns the zxid after which Apache's server has written to the log without joining a leader: its files record no
-/// flushes. If damage leaves a doubt and there are `others`, fails, so that they repair this server.
+/// Returns the zxid after which Apache's server has written to the log without joining a leader:
+/// its files record no flushes. If damage leaves a doubt and there are `others`, fails, so that
+/// they repair this server.
 pub(in crate::start) fn find_standalone_writes(
     scan: &Scan<'_>,
     known: Known,
     others: bool,
 ) -> Result<Option<Zxid>, StorageError> {
     let files = &scan.log.files;
-    // The file that holds the mark counts, too: Apache's server may have written it in place of a lost one.
+    // The file that holds the mark counts, too: Apache's server may have written it in place of a
+    // lost one.
     let marked = files.iter().rposition(|file| file.zxid <= known.flushed);
     // If that file was ours, one of Apache's must end before the mark.
     let allowed = Zxid(known.flushed.0 - i64::from(known.is_file_ours));
@@ -82,8 +87,9 @@ pub(in crate::start) fn find_standalone_writes(
     Ok(None)
 }
 
-/// Fails if our epochs are all that is left of a member. If its files are removed while it runs, its next election writes them
-/// again. Apache's server does not miss the rest: it begins a standalone history, which now ends with `last`.
+/// Fails if our epochs are all that is left of a member. If its files are removed while it runs,
+/// its next election writes them again. Apache's server does not miss the rest: it begins a
+/// standalone history, which now ends with `last`.
 pub(in crate::start) fn check_epochs(
     scan: &Scan<'_>,
     last: Zxid,
@@ -100,7 +106,8 @@ pub(in crate::start) fn check_epochs(
     Ok(())
 }
 
-/// Reads a log file of Apache's up to its first transaction after `zxid`. `None` if it has none, or if the file is ours.
+/// Reads a log file of Apache's up to its first transaction after `zxid`. `None` if it has none, or
+/// if the file is ours.
 fn read_beyond(dir: &Dir, path: &Path, zxid: Zxid) -> Result<Option<LogFileReader>, StorageError> {
     let mut reader = LogFileReader::open(dir, path)?;
     if reader.was_flushed_beyond(0) {
@@ -110,8 +117,8 @@ fn read_beyond(dir: &Dir, path: &Path, zxid: Zxid) -> Result<Option<LogFileReade
     Ok((reader.last() > zxid).then_some(reader))
 }
 
-/// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To finish it would remove what
-/// that server has acknowledged.
+/// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To
+/// finish it would remove what that server has acknowledged.
 pub(in crate::start) fn check_install(
     scan: &Scan<'_>,
     known: Known,
@@ -120,7 +127,8 @@ pub(in crate::start) fn check_install(
     let dir = scan.snap.dir;
     // A power failure alone can leave `currentEpoch` empty. Then the log must tell.
     let is_unknown = !scan.epochs.was_saved_by_us();
-    // A standalone server leaves the epochs alone. It needs a snapshot, and those are removed before any log file.
+    // A standalone server leaves the epochs alone. It needs a snapshot, and those are removed
+    // before any log file.
     let is_log_untouched = known.is_file_ours && !scan.snap.files.is_empty();
     if scan.epochs.has_apache_joined()
         || (is_unknown && has_logged_beyond(scan.log.dir, zxid)?)
@@ -166,8 +174,9 @@ fn has_logged_last(dir: &Dir) -> Result<bool, StorageError> {
     Ok(false)
 }
 
-/// Fails if a snapshot that could not be loaded may have come from a leader. Apache's server keeps the older files then,
-/// and nothing shows the gap if it ends with an epoch. The log was replayed from the snapshot of `from` up to `last`.
+/// Fails if a snapshot that could not be loaded may have come from a leader. Apache's server keeps
+/// the older files then, and nothing shows the gap if it ends with an epoch. The log was replayed
+/// from the snapshot of `from` up to `last`.
 pub(in crate::start) fn check_skipped(
     scan: &Scan<'_>,
     from: Zxid,
@@ -180,7 +189,8 @@ pub(in crate::start) fn check_skipped(
         if lost <= from || recovery::logged(scan.log.dir, lost)?.is_some() {
             continue;
         }
-        // A crash leaves half a snapshot. It may be named after the beginning of an epoch, or be ahead of the log.
+        // A crash leaves half a snapshot. It may be named after the beginning of an epoch, or be
+        // ahead of the log.
         let is_ahead = lost.epoch() == last.epoch() && last.epoch() >= current;
         let is_finished = snapshot::has_seal(dir, &file.path);
         if is_finished || !(lost.counter() == 0 || is_ahead) {

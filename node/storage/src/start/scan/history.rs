@@ -1,4 +1,5 @@
-//! The slow half of a scan: loads snapshot and log, and compares them with the notes. It changes nothing.
+//! The slow half of a scan: loads snapshot and log, and compares them with the notes. It changes
+//! nothing.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -26,7 +27,8 @@ pub(in crate::start) enum History {
     /// Something is damaged, missing, or cannot be read.
     Failed(StorageError),
     TruncatedByApache(Truncation),
-    /// Apache's server has begun a later epoch, and nothing is missing that it could not have removed.
+    /// Apache's server has begun a later epoch, and nothing is missing that it could not have
+    /// removed.
     LeftByApache(Known),
     /// Apache's server has written after this zxid, without a leader.
     ExtendedByApache(Known, Zxid),
@@ -41,7 +43,8 @@ pub(in crate::start) struct Whole {
     pub(in crate::start) known: Known,
     /// The last transaction, or the beginning of the current epoch if that is later.
     pub(in crate::start) end: Zxid,
-    /// True if it has neither a transaction nor a node. A person may have put any snapshot there as `snapshot.0`.
+    /// True if it has neither a transaction nor a node. A person may have put any snapshot there as
+    /// `snapshot.0`.
     pub(in crate::start) is_blank: bool,
 }
 
@@ -99,8 +102,9 @@ impl History {
         compare(scan, known, load(scan, known, options)?, options)
     }
 
-    /// The list of ends is `lost`. Within one epoch, a missing transaction leaves a gap in the zxids. So if snapshot and log end
-    /// in the same epoch, the list has nothing to add, and the history begins with that snapshot from now on.
+    /// The list of ends is `lost`. Within one epoch, a missing transaction leaves a gap in the
+    /// zxids. So if snapshot and log end in the same epoch, the list has nothing to add, and the
+    /// history begins with that snapshot from now on.
     fn read_without_ends(
         scan: &Scan<'_>,
         mut known: Known,
@@ -121,8 +125,9 @@ impl History {
     }
 }
 
-/// Reads the newest snapshot and the log after it. Fails if something is missing that is known to have been there. Without
-/// `known`, reads the marks from disk and fails if they are gone: files can also be damaged while the server runs.
+/// Reads the newest snapshot and the log after it. Fails if something is missing that is known to
+/// have been there. Without `known`, reads the marks from disk and fails if they are gone: files
+/// can also be damaged while the server runs.
 pub fn recover(
     dirs: &DataDirs,
     known: Option<Known>,
@@ -157,7 +162,8 @@ fn load(scan: &Scan<'_>, known: Known, options: &StoreOptions) -> Result<Recover
     };
     let snapshot = began.elapsed();
     log_ends::check_files(log, from)?;
-    // The snapshot's last transaction shows others if they have this history. The tree does without, so it may be damaged.
+    // The snapshot's last transaction shows others if they have this history. The tree does
+    // without, so it may be damaged.
     let mut recent = VecDeque::from_iter(recovery::logged(log, from).ok().flatten());
     let (mut bytes, mut log_bytes) = (recent.front().map_or(0, |last| last.data.len()), 0);
     let replayed = replayer::run(&mut replica, |replayer| {
@@ -179,8 +185,9 @@ fn load(scan: &Scan<'_>, known: Known, options: &StoreOptions) -> Result<Recover
     if flushed > replayed.last {
         return short(log_dir, replayed.last);
     }
-    // A snapshot cannot stand in for the newest log file: after a power failure the marks may be behind, so only that file
-    // tells where it ended. It may also hold the reconfiguration that gave the others their votes.
+    // A snapshot cannot stand in for the newest log file: after a power failure the marks may be
+    // behind, so only that file tells where it ended. It may also hold the reconfiguration that
+    // gave the others their votes.
     let may_have_others = scan.is_relied_on(options) || options.trust_empty == Some(false);
     if may_have_others && replayed.count == 0 && recent.is_empty() {
         let listed = log_ends::read(log)?.pop().map(|end| end.last);
@@ -217,7 +224,8 @@ fn compare(
     options: &StoreOptions,
 ) -> Result<History, StorageError> {
     let (from, last) = (recovered.from, recovered.replica.last_zxid());
-    // If all files are removed while a server runs, its next election writes the epochs again. They are no history.
+    // If all files are removed while a server runs, its next election writes the epochs again. They
+    // are no history.
     if last == Zxid::ZERO && scan.snap.files.is_empty() {
         let dir = scan.snap.dir.path().to_owned();
         return Err(StorageError::HistoryLost { dir });
@@ -231,7 +239,8 @@ fn compare(
     let is_ahead_of_log = recovered.recent.is_empty()
         && last.counter() != 0
         && recovery::logged(scan.log.dir, last)?.is_none();
-    // Without marks of the last epoch, nothing tells if the log connects an older snapshot with this one.
+    // Without marks of the last epoch, nothing tells if the log connects an older snapshot with
+    // this one.
     let is_unmarked = saved.is_none_or(|saved| saved.current < last.epoch());
     if is_unmarked {
         apache::check_skipped(scan, from, last, saved.unwrap_or(epochs).current)?;
@@ -245,8 +254,9 @@ fn compare(
         known.allow_any_file();
         return Ok(History::ExtendedByApache(known, since));
     }
-    // An epoch is saved after its whole history, and only the leader of a later one may send more of that. If it has grown
-    // all the same, an older copy of a file has brought back what was truncated.
+    // An epoch is saved after its whole history, and only the leader of a later one may send more
+    // of that. If it has grown all the same, an older copy of a file has brought back what was
+    // truncated.
     let (current, flushed) = (known.current, known.flushed);
     let is_final = known.records_flushes && known.accepted == current;
     let has_grown = last > flushed.max(from) && last.epoch() < current;

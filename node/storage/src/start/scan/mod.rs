@@ -1,6 +1,7 @@
 //! Reads the names and the small files of both directories into one value. It changes nothing.
 //!
-//! [`Scan::read`] is quick, and the other methods say what the notes mean together. [`history`] is the slow half.
+//! [`Scan::read`] is quick, and the other methods say what the notes mean together. [`history`] is
+//! the slow half.
 
 pub(super) mod apache;
 pub(super) mod history;
@@ -19,7 +20,8 @@ use crate::notes::standalone::{self, Alone};
 use crate::notes::{Note, epoch, initialize, log_ends};
 use crate::{StorageError, snapshot};
 
-/// More writes than the marks can count between two starts: that takes decades at 10,000 flushes a second.
+/// More writes than the marks can count between two starts: that takes decades at 10,000 flushes a
+/// second.
 const WRITES_OF_A_RUN: u64 = 1 << 44;
 
 /// Both directories as they were found.
@@ -37,8 +39,9 @@ pub(super) struct Scan<'a> {
     pub(super) begun: Option<u64>,
     pub(super) alone: Note<Alone>,
     pub(super) is_declared_new: bool,
-    /// Snapshots that end with `.tmp` or `.new`, each with its final path, if Apache's server may have started from them.
-    /// It ignores these endings. Even an older or a broken one may be the snapshot that its log continues.
+    /// Snapshots that end with `.tmp` or `.new`, each with its final path, if Apache's server may
+    /// have started from them. It ignores these endings. Even an older or a broken one may be the
+    /// snapshot that its log continues.
     pub(super) used_by_apache: Vec<(PathBuf, PathBuf)>,
 }
 
@@ -100,14 +103,15 @@ impl<'a> Scan<'a> {
         names.filter(move |name| name.starts_with(SNAPSHOT) && name.ends_with(ending))
     }
 
-    /// True if both halves are of one history, but not of the one that has begun under the not-voting note.
+    /// True if both halves are of one history, but not of the one that has begun under the
+    /// not-voting note.
     pub(super) fn has_backup(&self) -> bool {
         let here = self.snap.pair();
         self.begun.is_some() && here.is_some() && here == self.log.pair() && here != self.begun
     }
 
-    /// True if there are logs or snapshots that were not written under the not-voting note. Beside a log that was
-    /// completed, that note may come from an older copy of the snapshots' disk.
+    /// True if there are logs or snapshots that were not written under the not-voting note. Beside
+    /// a log that was completed, that note may come from an older copy of the snapshots' disk.
     pub(super) fn has_strays(&self) -> bool {
         let is_own = self.begun.is_some()
             && self.log.pair() == self.begun
@@ -117,7 +121,8 @@ impl<'a> Scan<'a> {
         files.any(|file| file.zxid > written)
     }
 
-    /// True if the log belongs to other snapshots, or is an older copy: its marks count fewer writes, or far more.
+    /// True if the log belongs to other snapshots, or is an older copy: its marks count fewer
+    /// writes, or far more.
     pub(super) fn is_log_foreign(&self) -> bool {
         self.snap.link().is_some_and(|Link { pair, write_count }| {
             let is_off = |(count, _): (u64, _)| count.wrapping_sub(write_count) > WRITES_OF_A_RUN;
@@ -135,7 +140,8 @@ impl<'a> Scan<'a> {
         aside.is_some() && aside == other.pair()
     }
 
-    /// True if the log does not belong to these snapshots, and nobody relies on it: it has no record and no promise.
+    /// True if the log does not belong to these snapshots, and nobody relies on it: it has no
+    /// record and no promise.
     pub(super) fn is_log_unused(&self) -> bool {
         let has_nothing = match self.marks {
             Note::Whole((_, known)) => known.flushed == Zxid::ZERO && known.accepted == Epoch(0),
@@ -144,15 +150,16 @@ impl<'a> Scan<'a> {
         self.log.pair() != self.snap.pair() && has_nothing && self.log.files.is_empty()
     }
 
-    /// True if a server has used the log's directory without these snapshots. It has left a note there or set files aside,
-    /// and either would show beside the snapshots, too.
+    /// True if a server has used the log's directory without these snapshots. It has left a note
+    /// there or set files aside, and either would show beside the snapshots, too.
     fn was_log_elsewhere(&self) -> bool {
         let has = |side: &Side<'_>, prefix| side.names.iter().any(|name| name.starts_with(prefix));
         let is_one_sided = |prefix| has(&self.log, prefix) && !has(&self.snap, prefix);
         is_one_sided(log_place::FILE) || is_one_sided(ASIDE)
     }
 
-    /// True if an Apache server has begun a later epoch than the marks know, and none of its files can have been set aside.
+    /// True if an Apache server has begun a later epoch than the marks know, and none of its files
+    /// can have been set aside.
     pub(super) fn is_apaches(&self) -> bool {
         let has_begun = |known: Known| self.epochs.has_apache_begun(known.epochs());
         self.known().is_some_and(has_begun)
@@ -160,7 +167,8 @@ impl<'a> Scan<'a> {
             && !self.was_log_elsewhere()
     }
 
-    /// True if other voters may rely on this history, now or when a standalone server returns to them.
+    /// True if other voters may rely on this history, now or when a standalone server returns to
+    /// them.
     pub(super) fn is_relied_on(&self, options: &StoreOptions) -> bool {
         let may_return = match self.alone {
             Note::Missing => !self.is_of_no_ensemble(),
@@ -185,8 +193,9 @@ impl<'a> Scan<'a> {
             && epochs.is_ok_and(|epochs| epochs.accepted == Epoch(0))
     }
 
-    /// True if nothing suggests that these snapshots were ever used with another log: this one has their last transaction, and no
-    /// start has set files aside beside them, as it does when the log's disk is missing. Later epochs are noticed anyway.
+    /// True if nothing suggests that these snapshots were ever used with another log: this one has
+    /// their last transaction, and no start has set files aside beside them, as it does when the
+    /// log's disk is missing. Later epochs are noticed anyway.
     fn does_log_cover_snapshots(&self) -> Result<bool, StorageError> {
         let (Some(known), Some(newest)) = (self.known(), self.snap.files.last()) else {
             return Ok(false);
@@ -198,7 +207,8 @@ impl<'a> Scan<'a> {
         Ok(newest.zxid <= known.flushed || recovery::logged(self.log.dir, newest.zxid)?.is_some())
     }
 
-    /// Fails if one note shows that another one, or the whole log, is lost. For a server without a not-voting note.
+    /// Fails if one note shows that another one, or the whole log, is lost. For a server without a
+    /// not-voting note.
     pub(super) fn check_notes(&self, options: &StoreOptions) -> Result<(), StorageError> {
         let (snap, log) = (&self.snap, &self.log);
         let (dir, note) = (log.dir.path().to_owned(), snap.dir.join(log_place::FILE));
@@ -207,7 +217,8 @@ impl<'a> Scan<'a> {
         if lacks_marks && log.files.is_empty() && snap.place.is_some() {
             return Err(StorageError::LogLost { dir, note });
         }
-        // The only voter goes on with what it has: a person removes a damaged note to make it start.
+        // The only voter goes on with what it has: a person removes a damaged note to make it
+        // start.
         if !self.is_relied_on(options) {
             return Ok(());
         }
@@ -221,14 +232,16 @@ impl<'a> Scan<'a> {
                 return Err(StorageError::MarksDamaged { path });
             }
         }
-        // A person who moves the log may leave its marks behind. They are lost only if the log is where it was.
+        // A person who moves the log may leave its marks behind. They are lost only if the log is
+        // where it was.
         let here = format!("{}\n", dir.display());
         let mut places = log.place.iter().chain(&snap.place);
         let was_here = places.any(|place| place.starts_with(here.as_bytes()));
         if lacks_marks && (was_here || log.has(log_ends::FILE)) {
             return lost(log.dir.join(marks::FILE));
         }
-        // Only marks that were written together with these epochs could tell if such a log is complete.
+        // Only marks that were written together with these epochs could tell if such a log is
+        // complete.
         if (lacks_marks || self.epochs.was_saved_by_apache()) && self.was_log_elsewhere() {
             return Err(StorageError::LogWasElsewhere { dir });
         }

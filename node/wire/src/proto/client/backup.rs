@@ -1,5 +1,6 @@
 //! The replies to `ReadSnapshot` and `ReadLog`, with which the superuser copies a server's history
-//! (docs/reference/protocol.md §1.11). They hold only what is committed, and what this server has applied and flushed.
+//! (docs/reference/protocol.md §1.11). They hold only what is committed, and what this server has
+//! applied and flushed.
 //!
 //! | error | meaning |
 //! |---|---|
@@ -17,14 +18,15 @@ use crate::record;
 use crate::zxid::Zxid;
 
 record! {
-    /// A part of a snapshot. All parts together are an uncompressed snapshot file, with its checksums.
+    /// A part of a snapshot. All parts together are an uncompressed snapshot file, with its
+    /// checksums.
     ///
-    /// A request with `offset` 0 begins a snapshot. Each further one names the number of bytes received so far. It must come on the
-    /// same connection, within 30 s.
+    /// A request with `offset` 0 begins a snapshot. Each further one names the number of bytes
+    /// received so far. It must come on the same connection, within 30 s.
     ///
-    /// Our servers' snapshots are exact at `zxid`. A stored one that Apache's server has left may also hold effects of later
-    /// committed transactions, up to the zxid in the file's trailer. If that is too late, or if the file is damaged, ask for
-    /// one that is not after `zxid` − 1.
+    /// Our servers' snapshots are exact at `zxid`. A stored one that Apache's server has left may
+    /// also hold effects of later committed transactions, up to the zxid in the file's trailer. If
+    /// that is too late, or if the file is damaged, ask for one that is not after `zxid` − 1.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct SnapshotPart {
         /// The snapshot holds every transaction up to this one. Ask for the log from here on.
@@ -39,25 +41,28 @@ record! {
 }
 
 impl SnapshotPart {
-    /// As `not_after`, this asks for the tree as it is now. Any other zxid asks for the newest stored snapshot that is not after it.
+    /// As `not_after`, this asks for the tree as it is now. Any other zxid asks for the newest
+    /// stored snapshot that is not after it.
     pub const NOW: Zxid = Zxid(-1);
 }
 
 record! {
-    /// Committed transactions, without a hole. To go on, ask from the last one's zxid, until that is `newest`. The connection
-    /// remembers where that record is, so this takes no search.
+    /// Committed transactions, without a hole. To go on, ask from the last one's zxid, until that
+    /// is `newest`. The connection remembers where that record is, so this takes no search.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct LogPart {
-        /// The zxid of the oldest stored snapshot behind which the log is complete: the lowest valid `from` and `not_after`.
+        /// The zxid of the oldest stored snapshot behind which the log is complete: the lowest
+        /// valid `from` and `not_after`.
         pub oldest: Zxid,
-        /// The last transaction that the server had applied when it took up the request. So after a `sync`, this covers every write
-        /// that was acknowledged before.
+        /// The last transaction that the server had applied when it took up the request. So after a
+        /// `sync`, this covers every write that was acknowledged before.
         pub newest: Zxid,
         /// The place of `from` in the server's history. Unless it was found, there are no records.
         pub start: LogStart,
-        /// Encoded [`TxnEntry`](crate::proto::txn::TxnEntry)s, as in the log. The first is the one at `from`, so that the caller can
-        /// compare it with its own. It is missing only if `from` is the start of an epoch (such as 0), or if the server has it only in
-        /// a snapshot. They end at `newest`, or with the first record after `from` that brings them to 512 KiB.
+        /// Encoded [`TxnEntry`](crate::proto::txn::TxnEntry)s, as in the log. The first is the one
+        /// at `from`, so that the caller can compare it with its own. It is missing only if `from`
+        /// is the start of an epoch (such as 0), or if the server has it only in a snapshot. They
+        /// end at `newest`, or with the first record after `from` that brings them to 512 KiB.
         pub records: Vec<Bytes>,
     }
 }

@@ -23,8 +23,8 @@ pub struct ConnectRequest {
 }
 
 impl ConnectRequest {
-    /// The password with which our tools ask for a new session. That is global, and even a leader with `leaderServes=no` grants it.
-    /// It gives no rights. Apache's servers ignore it.
+    /// The password with which our tools ask for a new session. That is global, and even a leader
+    /// with `leaderServes=no` grants it. It gives no rights. Apache's servers ignore it.
     pub const ADMINISTRATOR: &'static [u8; 16] = b"administrator\0\0\0";
 
     /// True if it asks for a new session with [that password](Self::ADMINISTRATOR).

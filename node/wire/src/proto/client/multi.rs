@@ -52,8 +52,8 @@ pub fn read_ops(input: &mut Reader, kind: Kind) -> Result<Vec<Request>, DecodeEr
     }
 }
 
-/// Makes operation and mode match. In a multi, the mode decides what is created; a time to live without a TTL mode is
-/// ignored.
+/// Makes operation and mode match. In a multi, the mode decides what is created; a time to live
+/// without a TTL mode is ignored.
 fn fit_mode(create: &mut CreateRequest) -> Result<(), DecodeError> {
     let mode = CreateMode::from_flags(create.flags);
     let is_ttl = mode.is_some_and(CreateMode::is_ttl);
@@ -117,8 +117,8 @@ pub enum MultiResult {
     Failed(OpCode, ErrorCode),
 }
 
-/// Makes the errors in the reply to a `multiRead` name their operations. ClickHouse's client understands only this form, and Java's
-/// only the other.
+/// Makes the errors in the reply to a `multiRead` name their operations. ClickHouse's client
+/// understands only this form, and Java's only the other.
 pub fn name_errors(request: &Request, response: &mut Response) {
     let (Request::MultiRead(ops), Response::Multi(results)) = (request, response) else {
         return;

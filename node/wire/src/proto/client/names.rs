@@ -4,7 +4,8 @@ use bytes::{BufMut, BytesMut};
 
 use crate::jute::{DecodeError, Jute, Reader};
 
-/// Names or paths, kept as they are sent. As strings, the 200,000 children of a node would need as many allocations.
+/// Names or paths, kept as they are sent. As strings, the 200,000 children of a node would need as
+/// many allocations.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Names {
     count: usize,

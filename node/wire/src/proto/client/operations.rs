@@ -1,7 +1,9 @@
-//! The table of all operations: everything that is known of each, in one place (docs/reference/protocol.md §1.5).
+//! The table of all operations: everything that is known of each, in one place
+//! (docs/reference/protocol.md §1.5).
 //!
-//! The table is closed. `node-client` re-exports its enums, so another row would break each program with a complete `match`, and
-//! `node/client/public-items` refuses it. A new operation needs a second table, whose enums are `non_exhaustive`.
+//! The table is closed. `node-client` re-exports its enums, so another row would break each program
+//! with a complete `match`, and `node/client/public-items` refuses it. A new operation needs a
+//! second table, whose enums are `non_exhaustive`.
 
 use bytes::{Bytes, BytesMut};
 
@@ -40,8 +42,8 @@ enum Place {
     Nowhere,
 }
 
-/// Declares the operations: number, kind, place, fields of the request, and body of the reply. The requests of those
-/// under `others` are more than a record of fields, so they are written out here.
+/// Declares the operations: number, kind, place, fields of the request, and body of the reply. The
+/// requests of those under `others` are more than a record of fields, so they are written out here.
 macro_rules! operations {
     (
         records { $(
@@ -239,15 +241,19 @@ operations! {
         ReadSnapshot = 9002: Read, Superuser, { not_after: Zxid, offset: i64 } -> Snapshot(SnapshotPart);
         /// Get committed transactions; see [`LogPart`].
         ReadLog = 9003: Read, Superuser, { from: Zxid } -> Log(LogPart);
-        /// Get a node's stat with the stored `ephemeralOwner`, which tells containers and TTL nodes. Apache's servers do not know this.
+        /// Get a node's stat with the stored `ephemeralOwner`, which tells containers and TTL
+        /// nodes. Apache's servers do not know this.
         GetStoredStat = 9004: Read, Alone, { path: String } -> Stat(Stat);
-        /// Let up to this many clients go, the oldest or the newest connections first. The reply has their number.
+        /// Let up to this many clients go, the oldest or the newest connections first. The reply
+        /// has their number.
         ShedClients = 9005: Read, Superuser, { count: i32, newest: bool } -> Number(i32);
-        /// Let this server, which must lead, hand over to a voter. The reply says why not, or is null if it has begun.
+        /// Let this server, which must lead, hand over to a voter. The reply says why not, or is
+        /// null if it has begun.
         MoveLeader = 9006: Read, Superuser, { to: ServerId } -> Refusal(Option<String>);
         /// Get samples of the recent requests, and go on taking them; see [`Activity`].
         Top = 9007: Read, Superuser, { window_ms: i32 } -> Top(Activity);
-        /// List some children of a node that may have too many for one reply. Apache's servers do not know this.
+        /// List some children of a node that may have too many for one reply. Apache's servers do
+        /// not know this.
         GetSomeChildren = 9008: Read, Alone, { path: String } -> Names(Names);
     }
     others {
@@ -280,7 +286,8 @@ impl Request {
         Self::read(op, &mut Reader::new(body))
     }
 
-    /// The path of the one node that the request is about. Confinement rests on this, so the match names every operation.
+    /// The path of the one node that the request is about. Confinement rests on this, so the match
+    /// names every operation.
     #[must_use]
     pub fn path(&self) -> Option<&str> {
         match self {

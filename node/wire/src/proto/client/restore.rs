@@ -1,4 +1,5 @@
-//! The request with which the AdminServer or the superuser restores nodes (docs/reference/protocol.md §1.11).
+//! The request with which the AdminServer or the superuser restores nodes
+//! (docs/reference/protocol.md §1.11).
 
 use bytes::{Bytes, BytesMut};
 
@@ -7,33 +8,38 @@ use crate::proto::code::ErrorCode;
 use crate::proto::data::AclList;
 use crate::zxid::Zxid;
 
-/// One step in making a node like that of a snapshot. Unlike a client's write, it names the least version that results. No step
-/// lowers a version, or touches an ephemeral node.
+/// One step in making a node like that of a snapshot. Unlike a client's write, it names the least
+/// version that results. No step lowers a version, or touches an ephemeral node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Restore {
-    /// Comes before all changes. Until `End`, the end of the session or a new leader, no other restore runs and no node expires.
+    /// Comes before all changes. Until `End`, the end of the session or a new leader, no other
+    /// restore runs and no node expires.
     Begin,
     /// Deletes a node without children.
     Delete,
-    /// Creates an empty node with this ACL and this `ephemeralOwner`, which is no session. Its parent must be the root, or have the
-    /// last ACL, which protects the name.
+    /// Creates an empty node with this ACL and this `ephemeralOwner`, which is no session. Its
+    /// parent must be the root, or have the last ACL, which protects the name.
     Create(AclList, i64, AclList),
-    /// Sets the data and its version, if the node has this ACL. Otherwise a client that has created the node just before could read it.
+    /// Sets the data and its version, if the node has this ACL. Otherwise a client that has created
+    /// the node just before could read it.
     Data(Option<Bytes>, i32, AclList),
-    /// Sets the ACL and its version, if the node has the last ACL, and is empty or has this `mzxid`. Otherwise it could open data that
-    /// a client has just written, or has kept from being deleted.
+    /// Sets the ACL and its version, if the node has the last ACL, and is empty or has this
+    /// `mzxid`. Otherwise it could open data that a client has just written, or has kept from being
+    /// deleted.
     Acl(AclList, i32, AclList, Zxid),
     /// Raises the number that the next sequential child gets.
     Sequence(i32),
-    /// Ends all other sessions that exist when the restore first sends this. Fails with `NOT_EMPTY` until they are gone, so repeat it.
+    /// Ends all other sessions that exist when the restore first sends this. Fails with `NOT_EMPTY`
+    /// until they are gone, so repeat it.
     EndSessions,
-    /// Ends this session's restore, if it has one. Send it before `Begin`, too: a leader of release `f096d7d7`, which lets versions go back,
-    /// answers `MARSHALLING_ERROR`.
+    /// Ends this session's restore, if it has one. Send it before `Begin`, too: a leader of release
+    /// `f096d7d7`, which lets versions go back, answers `MARSHALLING_ERROR`.
     End,
 }
 
 impl Restore {
-    /// True if a step has failed with this code because a client has changed the node since it was compared.
+    /// True if a step has failed with this code because a client has changed the node since it was
+    /// compared.
     #[must_use]
     pub fn is_conflict(code: ErrorCode) -> bool {
         matches!(

@@ -1,4 +1,5 @@
-//! The reply to `Top`, which tells the superuser who keeps a server busy (docs/reference/protocol.md §1.11).
+//! The reply to `Top`, which tells the superuser who keeps a server busy
+//! (docs/reference/protocol.md §1.11).
 
 use bytes::Bytes;
 
@@ -9,11 +10,13 @@ record! {
     /// The recent activity of one server's clients.
     #[derive(Clone, Debug, Default, PartialEq, Eq)]
     pub struct Activity {
-        /// The time that the samples cover. It is shorter than the window if sampling began later, or if older samples had no room.
+        /// The time that the samples cover. It is shorter than the window if sampling began later,
+        /// or if older samples had no room.
         pub covered_ms: i32,
         /// Requests that were picked at random.
         pub samples: Vec<Sample>,
-        /// The connected clients that have a sample, or are among those with the most watches or ephemeral nodes.
+        /// The connected clients that have a sample, or are among those with the most watches or
+        /// ephemeral nodes.
         pub clients: Vec<Holder>,
     }
 }
@@ -28,7 +31,8 @@ record! {
         pub address: String,
         /// The number of the operation.
         pub op: i32,
-        /// The start of its path, or of the first path in a multi. It may be empty, and need not be valid.
+        /// The start of its path, or of the first path in a multi. It may be empty, and need not be
+        /// valid.
         pub path: Bytes,
         /// The number of requests that it stands for.
         pub weight: i32,

@@ -13,7 +13,8 @@ use crate::zxid::Zxid;
 /// The length field of a value that is null.
 const NULL: [u8; 4] = [0xff; 4];
 
-/// The decoder of one link. Each request carries its client's identities, so it remembers the last ones.
+/// The decoder of one link. Each request carries its client's identities, so it remembers the last
+/// ones.
 #[derive(Debug, Default)]
 pub struct PacketDecoder {
     encoded_ids: Vec<u8>,
@@ -68,8 +69,9 @@ impl PacketDecoder {
     }
 }
 
-/// Takes the next packet off the front of `input`; `None` if it is not complete yet. Records longer than `max_len` are
-/// errors. After [`Packet::Snap`], the stream contains no packets until the snapshot has ended.
+/// Takes the next packet off the front of `input`; `None` if it is not complete yet. Records longer
+/// than `max_len` are errors. After [`Packet::Snap`], the stream contains no packets until the
+/// snapshot has ended.
 pub fn decode_packet(input: &mut BytesMut, max_len: usize) -> Result<Option<Packet>, DecodeError> {
     PacketDecoder::default().decode(input, max_len)
 }

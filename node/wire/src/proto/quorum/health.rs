@@ -12,17 +12,21 @@ pub enum Health {
     TreeLimit(usize),
     /// learner → leader: the last digest in a proposal was not that of my tree.
     Mismatch,
-    /// leader → learner: tell me your digest after this transaction, the last one that I have committed.
+    /// leader → learner: tell me your digest after this transaction, the last one that I have
+    /// committed.
     AskDigest(Zxid),
     /// learner → leader: the answer. That transaction is on my disk.
     Digest(Zxid, i64),
     /// leader → learner: after this transaction, a quorum agreed on another digest than yours.
     Diverged(Zxid),
-    /// learner → leader, first in each answer: up to this transaction, my tree may be a copy of another one.
+    /// learner → leader, first in each answer: up to this transaction, my tree may be a copy of
+    /// another one.
     Copied(Zxid),
-    /// learner → leader, in an answer: my tree has begun as your snapshot of this zxid, on this connection.
+    /// learner → leader, in an answer: my tree has begun as your snapshot of this zxid, on this
+    /// connection.
     Snapshot(Zxid),
-    /// learner → leader, in an answer: from the first transaction to the second, every digest was that of my tree.
+    /// learner → leader, in an answer: from the first transaction to the second, every digest was
+    /// that of my tree.
     Agreed(Zxid, Zxid),
     /// learner → leader: I was told to stop, so my answer counts no more.
     Stopping,

@@ -1,4 +1,5 @@
-//! Tells a lost quorum from an outage, and lists the copies of the data. A member that cannot be asked may still have its data.
+//! Tells a lost quorum from an outage, and lists the copies of the data. A member that cannot be
+//! asked may still have its data.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -11,7 +12,8 @@ use crate::observed::backup::Bucket;
 use crate::observed::{Instance, Member, Observed, Unrecoverable, epoch};
 use crate::wanted::cluster::Cluster;
 
-/// True if too few voters have data to ever elect a leader. Voters without volumes have no way back, and may begin again by themselves.
+/// True if too few voters have data to ever elect a leader. Voters without volumes have no way
+/// back, and may begin again by themselves.
 pub(crate) fn is_quorum_lost(cluster: &Cluster, observed: &Observed) -> bool {
     if !observed.was_led()
         || observed.members.values().any(Member::serves)
@@ -52,7 +54,8 @@ pub(crate) fn copies(cluster: &Cluster, observed: &Observed) -> Vec<CopyStatus> 
     all.into_iter().map(|(_, copy)| copy).collect()
 }
 
-/// The number of voters. If the status was lost together with their claims, only the survivors know it.
+/// The number of voters. If the status was lost together with their claims, only the survivors know
+/// it.
 pub(super) fn voter_count(observed: &Observed) -> usize {
     let reported = observed.members.values().filter_map(|it| it.disk);
     let reported = reported.filter(|it| it.can_vote && observed.recovery.voters.is_empty());

@@ -1,4 +1,5 @@
-//! Begins a new history from one copy of the data: after a lost quorum, or for a new ensemble with `spec.restore`.
+//! Begins a new history from one copy of the data: after a lost quorum, or for a new ensemble with
+//! `spec.restore`.
 //!
 //! ```text
 //! approval ─▶ Stopping ────────▶ Seeding ─────▶ Waiting ───────────▶ Done
@@ -6,7 +7,8 @@
 //!            retire the others                  outwait sessions     one voter, and grow
 //! ```
 //!
-//! The status records each phase before it begins. A voter's copy is seeded in place, and any other into a new member.
+//! The status records each phase before it begins. A voter's copy is seeded in place, and any other
+//! into a new member.
 
 pub(crate) mod copies;
 mod resolve;
@@ -36,7 +38,8 @@ pub(super) const RULES: &[Rule] = &[
     proceed,    // the phase is not over
 ];
 
-/// Begins a recovery if the manifest approves one of the copies. Another copy may be chosen until one is seeded.
+/// Begins a recovery if the manifest approves one of the copies. Another copy may be chosen until
+/// one is seeded.
 pub(super) fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let recovery = &observed.recovery;
     let is_seeded = recovery
@@ -55,7 +58,8 @@ pub(super) fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
     decide(cluster, observed, approval.clone())
 }
 
-/// Withdraws the seed, stops the members, and retires the former ones. After a recovery, that concerns only those that return.
+/// Withdraws the seed, stops the members, and retires the former ones. After a recovery, that
+/// concerns only those that return.
 pub(super) fn clear_away(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let recovery = &observed.recovery;
     let Some(record) = &recovery.record else {
@@ -116,7 +120,8 @@ pub(super) fn restore(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
     if observed.initial.is_some() || observed.was_led() {
         return Verdict::Pass;
     }
-    // An earlier ensemble of this name was deleted during its restore. Its member has never run, but may have been seeded.
+    // An earlier ensemble of this name was deleted during its restore. Its member has never run,
+    // but may have been seeded.
     let mut members = observed.members.iter();
     if let Some((&id, member)) = members.find(|(_, it)| it.is_newcomer()) {
         let data = Retention::Delete;

@@ -15,7 +15,8 @@ pub(crate) fn record(
     plan: &Plan,
     status: &mut ZooKeeperEnsembleStatus,
 ) {
-    // An idle ensemble keeps its zxid, so that alone would let a forgotten field approve a later recovery.
+    // An idle ensemble keeps its zxid, so that alone would let a forgotten field approve a later
+    // recovery.
     let mut is_spent = cluster.recover_from == observed.recovery.spent
         || observed.members.values().any(Member::serves);
     if let Some(Step::Recover(record)) = &plan.next {

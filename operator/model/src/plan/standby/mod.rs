@@ -1,10 +1,12 @@
-//! The plan of a standby. Each member observes the source by itself, so there is no leader to ask and no quorum to protect.
+//! The plan of a standby. Each member observes the source by itself, so there is no leader to ask
+//! and no quorum to protect.
 //!
 //! ```text
 //! SourceRuns ⇄ SourceDown ──promoteAt──▶ Promoted: members get their own list, and the usual rules take over
 //! ```
 //!
-//! The initial membership is the one that a promotion would start. It follows the manifest until then.
+//! The initial membership is the one that a promotion would start. It follows the manifest until
+//! then.
 
 mod resolve;
 pub(crate) mod site;
@@ -78,7 +80,8 @@ fn approval(cluster: &Cluster) -> Option<&String> {
     cluster.follow.as_ref()?.promote_at.as_ref()
 }
 
-/// After the promotion: gives members their own list. They change over as soon as they find it in their file.
+/// After the promotion: gives members their own list. They change over as soon as they find it in
+/// their file.
 pub(super) fn convert(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let is_due = |id| observed.follow.iter().any(|it| it.unpromoted.contains(id));
     let due = observed
@@ -136,7 +139,8 @@ fn promote(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }
 }
 
-/// Records the members that the manifest asks for, and creates their volumes. Of too many, those with the most data stay.
+/// Records the members that the manifest asks for, and creates their volumes. Of too many, those
+/// with the most data stay.
 fn enlist(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let listed = observed.initial.clone().unwrap_or_default();
     let first = first_id(cluster.follow.as_ref(), &source(&record(observed).servers));
@@ -179,8 +183,8 @@ fn shift(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
     }
 }
 
-/// Lets surplus and lost members go, but only while a voter follows the source. Otherwise theirs may be the best copy. A site
-/// without voters keeps no copy for anybody.
+/// Lets surplus and lost members go, but only while a voter follows the source. Otherwise theirs
+/// may be the best copy. A site without voters keeps no copy for anybody.
 fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let listed = observed.initial.clone().unwrap_or_default();
     let follows = |id| observed.healthy(id) && observed.keeps_data(id);

@@ -1,7 +1,8 @@
 //! The changes that a standby makes to the planner's inputs.
 //!
-//! The manifest makes a standby only of a new ensemble. From then on the status decides, or the members' volumes if that is lost.
-//! So `spec.follow` cannot overwrite a history, and its removal cannot begin one.
+//! The manifest makes a standby only of a new ensemble. From then on the status decides, or the
+//! members' volumes if that is lost. So `spec.follow` cannot overwrite a history, and its removal
+//! cannot begin one.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -13,7 +14,8 @@ use crate::observed::{Answer, Member, Observed, State};
 use crate::wanted::cluster::Cluster;
 
 impl Cluster {
-    /// Turns the default TLS off for a standby that calls its source's servers, because they do not know its CA.
+    /// Turns the default TLS off for a standby that calls its source's servers, because they do not
+    /// know its CA.
     pub fn fit_tls_to_source(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
         let is_site = self.home.is_some() || self.site_secret(status).is_some();
         if self.is_standby_by(status) && !is_site {

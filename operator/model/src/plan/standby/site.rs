@@ -67,7 +67,8 @@ pub(super) fn has_room(cluster: &Cluster, _: &Desired, observed: &Observed) -> V
     }
 }
 
-/// Keeps an ensemble that has lost its status from removing its voters. The status of this pass shows that it is no standby.
+/// Keeps an ensemble that has lost its status from removing its voters. The status of this pass
+/// shows that it is no standby.
 pub(in crate::plan) fn has_voters(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
     match cluster.voters.replicas {
         0 => Verdict::Wait(Reason::Site(SiteWait::OwnHistory)),

@@ -1,5 +1,5 @@
-//! The check before the first seat: finds what would break a client of the old servers when it meets a member. The operator and
-//! `zke move-in` gather the same facts, and both ask here.
+//! The check before the first seat: finds what would break a client of the old servers when it
+//! meets a member. The operator and `zke move-in` gather the same facts, and both ask here.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,8 @@ use crate::wanted::validate::bytes;
 
 pub use super::declared::config_maps;
 
-/// The users of `spec.sasl`, each with true if the old servers accept its password. The error says why its Secret is of no use.
+/// The users of `spec.sasl`, each with true if the old servers accept its password. The error says
+/// why its Secret is of no use.
 pub type Logins = Result<BTreeMap<String, bool>, String>;
 
 /// The servers of a StatefulSet, as their clients know them.
@@ -27,7 +28,8 @@ pub struct OldServers {
 }
 
 impl OldServers {
-    /// Combines what the objects declare with what `node_client::probe` has found. The running server has the last word.
+    /// Combines what the objects declare with what `node_client::probe` has found. The running
+    /// server has the last word.
     pub fn new(
         set: &StatefulSet,
         maps: &[ConfigMap],

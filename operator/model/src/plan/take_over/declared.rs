@@ -1,5 +1,6 @@
-//! The keys of `zoo.cfg` that a StatefulSet shows: in the variables of the usual images, in a mounted file, and in Java's flags
-//! wherever they stand. What the image's own scripts set, or a Secret holds, stays unknown.
+//! The keys of `zoo.cfg` that a StatefulSet shows: in the variables of the usual images, in a
+//! mounted file, and in Java's flags wherever they stand. What the image's own scripts set, or a
+//! Secret holds, stays unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! `spec.takeOver`: members replace the servers of a StatefulSet under the same ids and host names, from its last pod down.
+//! `spec.takeOver`: members replace the servers of a StatefulSet under the same ids and host names,
+//! from its last pod down.
 //!
 //! ```text
 //!             Withdraw, Vacate           Hold                     Seal, Create, Start
@@ -7,9 +8,10 @@
 //!                  Scale               Release              SetAside, Withdraw, Stop, Retire
 //! ```
 //!
-//! A member runs only while a placeholder has the old pod's name, so no id is ever used twice. Anybody can delete a pod, so the
-//! old server's volumes are sealed, too. The state of a seat is recorded nowhere: it follows from the pods and claims, so the manifest
-//! may turn round at any moment.
+//! A member runs only while a placeholder has the old pod's name, so no id is ever used twice.
+//! Anybody can delete a pod, so the old server's volumes are sealed, too. The state of a seat is
+//! recorded nowhere: it follows from the pods and claims, so the manifest may turn round at any
+//! moment.
 
 pub mod check;
 mod declared;
@@ -35,7 +37,8 @@ use crate::wanted::desired::Desired;
 pub enum SeatStep {
     /// Write the record.
     Record(Box<Record>),
-    /// Lead this seat's host name to the ensemble's Service, so that no client looks for its pod when that is gone.
+    /// Lead this seat's host name to the ensemble's Service, so that no client looks for its pod
+    /// when that is gone.
     Withdraw(ServerId),
     /// Lead all host names to their pods again.
     Readmit,
@@ -43,16 +46,19 @@ pub enum SeatStep {
     Vacate(ServerId),
     /// Create the placeholder.
     Hold(ServerId),
-    /// Rename the folder `version-2` on the old server's volumes, and give its name to a file. The server then cannot start. Without
-    /// that file, old servers would elect a leader without any data.
+    /// Rename the folder `version-2` on the old server's volumes, and give its name to a file. The
+    /// server then cannot start. Without that file, old servers would elect a leader without any
+    /// data.
     Seal(ServerId),
-    /// Leave the old server's volumes without `version-2`. With its old log, it could pass on a history with a hole.
+    /// Leave the old server's volumes without `version-2`. With its old log, it could pass on a
+    /// history with a hole.
     SetAside(ServerId),
     /// Delete the placeholder.
     Release(ServerId),
     /// Give the StatefulSet as many replicas as it has seats.
     Scale(u32),
-    /// Reconfigure from this version: give all members their own host names. They then elect a leader.
+    /// Reconfigure from this version: give all members their own host names. They then elect a
+    /// leader.
     Rename(u64),
     /// File the record away.
     End,
@@ -109,8 +115,8 @@ pub(super) const FINISHING: &[Rule] = &[
     rename,
 ];
 
-/// Keeps the servers of a StatefulSet that is left behind from starting. Nothing waits for that. Only `takeOver` proves the right to
-/// scale it.
+/// Keeps the servers of a StatefulSet that is left behind from starting. Nothing waits for that.
+/// Only `takeOver` proves the right to scale it.
 pub(super) fn guard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let seats = &observed.seats;
     let Some(record) = &seats.left_behind else {
@@ -175,7 +181,8 @@ fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }
 }
 
-/// Restores a placeholder that somebody has deleted. If the StatefulSet was quicker, its server must go first.
+/// Restores a placeholder that somebody has deleted. If the StatefulSet was quicker, its server
+/// must go first.
 fn fence(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let (cx, seats) = (Move::of(cluster, observed), &observed.seats);
     let ours = cx.record.ids().filter(|id| cx.member(*id).is_some());
@@ -187,7 +194,8 @@ fn fence(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }))
 }
 
-/// Calls a withdrawal off if another pod fails, since servers find each other by these names. One lost answer is no reason.
+/// Calls a withdrawal off if another pod fails, since servers find each other by these names. One
+/// lost answer is no reason.
 fn mend_names(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let is_up = |id| {
         observed
@@ -209,7 +217,8 @@ fn readmit(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }
 }
 
-/// Takes the next step of the way back. While there is none, the member is looked after like any other.
+/// Takes the next step of the way back. While there is none, the member is looked after like any
+/// other.
 fn give_back(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     match Move::of(cluster, observed).way_back() {
         step @ Verdict::Do(_) if observed.seats.obstacle.is_none() => step,
@@ -217,7 +226,8 @@ fn give_back(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }
 }
 
-/// Creates members. One that has lost its volume begins again under the same id. A seal that fails holds up only the next seat.
+/// Creates members. One that has lost its volume begins again under the same id. A seal that fails
+/// holds up only the next seat.
 fn keep_volumes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let (cx, role) = (Move::of(cluster, observed), Role::Voter);
     let home = |id: ServerId| match (cx.member(id), observed.seats.pods.get(&id)) {
@@ -284,7 +294,8 @@ fn take_next(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }
 }
 
-/// Rolls out changes of the manifest. The voters' budget counts no old server, and would refuse an eviction.
+/// Rolls out changes of the manifest. The voters' budget counts no old server, and would refuse an
+/// eviction.
 fn roll(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let cx = Move::of(cluster, observed);
     match rollout::rule(cluster, desired, observed) {
@@ -384,7 +395,8 @@ impl<'a> Move<'a> {
         }
     }
 
-    /// Stops the old servers in the members' seats. One that has returned too early has clients, so it gives up its name first.
+    /// Stops the old servers in the members' seats. One that has returned too early has clients, so
+    /// it gives up its name first.
     fn scale_back(&self) -> Verdict {
         let (id, seats) = (self.id(self.left), &self.observed.seats);
         let scale = |spared| take(SeatStep::Scale(self.left + spared));
@@ -395,7 +407,8 @@ impl<'a> Move<'a> {
         }
     }
 
-    /// Passes once no cache leads clients to a pod that is to stop. That wait runs beside the one for the last seat's new address.
+    /// Passes once no cache leads clients to a pod that is to stop. That wait runs beside the one
+    /// for the last seat's new address.
     fn withdraw(&self, id: ServerId) -> Verdict {
         let (seats, pod) = (&self.observed.seats, self.observed.members.get(&id));
         let serves = |it: &Member| it.instance == Instance::Running && it.pod.ready == Some(true);
@@ -430,7 +443,8 @@ impl<'a> Move<'a> {
         }
     }
 
-    /// Takes a step only if all other servers serve, and can be found. This one need not: its failure may be the reason.
+    /// Takes a step only if all other servers serve, and can be found. This one need not: its
+    /// failure may be the reason.
     fn without(&self, id: ServerId, step: Step) -> Verdict {
         match self.away(Some(id)) {
             ids if ids.is_empty() => after_dns(self.observed, Some(id), step),

@@ -7,8 +7,9 @@ use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
 use crate::wanted::cluster::Cluster;
 
-/// The member behind each numbered host name. A name stays with the id that it has in most charts, or else gets a voter that has
-/// none, or else shares one. While servers call each other by these names, each must lead to its own id or nowhere.
+/// The member behind each numbered host name. A name stays with the id that it has in most charts,
+/// or else gets a voter that has none, or else shares one. While servers call each other by these
+/// names, each must lead to its own id or nowhere.
 pub fn hosts(cluster: &Cluster, observed: &Observed) -> BTreeMap<u32, ServerId> {
     let ours = observed
         .with_role(Role::Voter)
@@ -33,7 +34,8 @@ pub fn hosts(cluster: &Cluster, observed: &Observed) -> BTreeMap<u32, ServerId> 
         .collect()
 }
 
-/// A member's name for clients in the alias with `advertise`, if there is one. It has the domain of its `own` name.
+/// A member's name for clients in the alias with `advertise`, if there is one. It has the domain of
+/// its `own` name.
 pub(crate) fn advertised(
     cluster: &Cluster,
     observed: &Observed,

@@ -16,13 +16,14 @@ pub struct OldSet {
     pub seats: Seats,
     /// Its servers, except for those whose id a member has.
     pub servers: BTreeMap<ServerId, Member>,
-    /// The servers of the record under the members' own names, as long as they call each other by the old ones.
+    /// The servers of the record under the members' own names, as long as they call each other by
+    /// the old ones.
     pub listed: Option<Membership>,
 }
 
 impl Cluster {
-    /// Continues from there. No server can dial with TLS while the membership has names that no certificate proves. Members
-    /// accept it from their first start, which saves a rollout.
+    /// Continues from there. No server can dial with TLS while the membership has names that no
+    /// certificate proves. Members accept it from their first start, which saves a rollout.
     pub fn resume_take_over(&mut self, progress: Progress) {
         let Some(take_over) = &mut self.take_over else {
             return;
@@ -43,7 +44,8 @@ impl Cluster {
 }
 
 impl Observed {
-    /// Adds the old servers to the members. A `zoo.cfg` with their names is right until the members are renamed.
+    /// Adds the old servers to the members. A `zoo.cfg` with their names is right until the members
+    /// are renamed.
     pub(crate) fn set_old_servers(
         &mut self,
         cluster: &Cluster,
@@ -65,7 +67,8 @@ impl Observed {
         let Some(mut listed) = set.listed.clone() else {
             return;
         };
-        // Most charts forbid the word `conf`, and only servers with `reconfigEnabled` know the version.
+        // Most charts forbid the word `conf`, and only servers with `reconfigEnabled` know the
+        // version.
         let answers = self.members.values().filter_map(|it| it.answer.as_ref());
         listed.version = answers.filter_map(|it| it.config_version).fold(0, u64::max);
         for answer in self.members.values_mut().flat_map(|it| &mut it.answer) {

@@ -88,7 +88,8 @@ fn urls(spec: &ZooKeeperEnsembleSpec) -> impl Iterator<Item = (&'static str, &St
 fn check_urls(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
     for (path, url) in urls(spec) {
         let message = match url.split_once("://") {
-            // The status shows the URL. And a kubelet would replace `$(NAME)` by a value from the Secret.
+            // The status shows the URL. And a kubelet would replace `$(NAME)` by a value from the
+            // Secret.
             Some(_) if url.contains(['@', '?', '$']) => {
                 "must not contain \"@\", \"?\" or \"$\"; keys belong into the Secret of envFrom"
             }
@@ -186,5 +187,6 @@ fn check_volumes(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
     }
 }
 
-/// The default of members with a backup. Their logs bridge an outage of the shipper, and reach back as far as their snapshots.
+/// The default of members with a backup. Their logs bridge an outage of the shipper, and reach back
+/// as far as their snapshots.
 pub(super) const RETAINED: (&str, &str) = ("autopurge.snapRetainCount", "10");

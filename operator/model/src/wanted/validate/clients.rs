@@ -1,4 +1,5 @@
-//! Validates the fields about clients: `access`, `sasl`, and the names outside the cluster. Some fields stand for keys of `zoo.cfg`.
+//! Validates the fields about clients: `access`, `sasl`, and the names outside the cluster. Some
+//! fields stand for keys of `zoo.cfg`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -17,7 +17,8 @@ pub(super) fn check(
 ) -> BTreeMap<String, String> {
     let mut checked = BTreeMap::new();
     for (written, setting) in config {
-        // Servers accept both spellings. Only one is kept, so that they cannot contradict each other.
+        // Servers accept both spellings. Only one is kept, so that they cannot contradict each
+        // other.
         let key = written.strip_prefix("zookeeper.").unwrap_or(written);
         let (path, value) = (format!("{path}.{written}"), text_of(key, setting));
         let problem = match setting {
@@ -155,7 +156,8 @@ fn is_owned(key: &str, owned: &str) -> bool {
     }
 }
 
-/// Keys that the operator manages, and why. A name that ends in `.` stands for all keys that begin with it.
+/// Keys that the operator manages, and why. A name that ends in `.` stands for all keys that begin
+/// with it.
 const OWNED: [(&str, &str); 38] = [
     ("ssl.", TLS),
     ("sslQuorum", TLS),
@@ -231,8 +233,8 @@ const SUPERUSER: &str = "it reconfigures the ensemble as the superuser";
 const METRICS: &str = "metrics are always served, for its alerts";
 const TLS: &str = "spec.tls turns TLS on and off in safe steps";
 
-/// Keys and families that need files which a manifest cannot supply, or that could lock the operator out. Ignoring them would leave
-/// users with a false sense of security.
+/// Keys and families that need files which a manifest cannot supply, or that could lock the
+/// operator out. Ignoring them would leave users with a false sense of security.
 const MISSING: [(&str, &str); 10] = [
     ("enforce.auth.", "enforced authentication"),
     ("authProvider.", "authentication plugins"),

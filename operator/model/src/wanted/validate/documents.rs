@@ -7,17 +7,20 @@ use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy, UserMessageFormatte
 
 use crate::crd::{GROUP, KIND, spec_schema};
 
-/// The text of a file: UTF-8, or UTF-16 with a byte order mark. Invalid bytes are replaced, so they do no harm in a comment.
+/// The text of a file: UTF-8, or UTF-16 with a byte order mark. Invalid bytes are replaced, so they
+/// do no harm in a comment.
 pub fn decode(bytes: &[u8]) -> String {
     encoding_rs::UTF_8.decode(bytes).0.into_owned()
 }
 
-/// The password in a file or a Secret, without the byte order mark and the line ending that editors and `echo` add.
+/// The password in a file or a Secret, without the byte order mark and the line ending that editors
+/// and `echo` add.
 pub fn password_of(file: &[u8]) -> String {
     decode(file).trim_end_matches(['\r', '\n']).to_owned()
 }
 
-/// The objects that are meant to be ensembles; at least one. A file's only object always counts, so that its mistakes are named.
+/// The objects that are meant to be ensembles; at least one. A file's only object always counts, so
+/// that its mistakes are named.
 pub(super) fn ensembles(text: &str) -> Result<Vec<Value>, String> {
     // Files that were joined may each have a byte order mark.
     let text = text.replace("\n\u{feff}", "\n");
@@ -59,7 +62,8 @@ pub(super) fn ensembles(text: &str) -> Result<Vec<Value>, String> {
     }
 }
 
-/// All documents that are not empty, with lists replaced by their items. As in YAML 1.1, `yes` is true and `0440` is octal.
+/// All documents that are not empty, with lists replaced by their items. As in YAML 1.1, `yes` is
+/// true and `0440` is octal.
 fn objects(text: &str) -> Result<Vec<Value>, String> {
     let options = serde_saphyr::options! {
         duplicate_keys: DuplicateKeyPolicy::LastWins,
@@ -79,7 +83,8 @@ fn objects(text: &str) -> Result<Vec<Value>, String> {
     Ok(documents.iter().flat_map(items).collect())
 }
 
-/// The same objects in YAML 1.2, where such words are strings; `None` if the file is not valid there.
+/// The same objects in YAML 1.2, where such words are strings; `None` if the file is not valid
+/// there.
 fn literal_objects(text: &str) -> Option<Vec<Value>> {
     let documents = serde_yaml::Deserializer::from_str(text).map(|it| Value::deserialize(it).ok());
     let documents: Vec<Value> = documents.collect::<Option<_>>()?;
@@ -114,7 +119,8 @@ fn items(document: &Value) -> Vec<Value> {
     }
 }
 
-/// True if kind or group are ours, except for an access. A mistake in the other one must not hide the object.
+/// True if kind or group are ours, except for an access. A mistake in the other one must not hide
+/// the object.
 fn is_ensemble(object: &Value) -> bool {
     let version = object["apiVersion"].as_str().unwrap_or_default();
     object["kind"] == KIND || (version.starts_with(GROUP) && object["kind"] != "ZooKeeperAccess")
@@ -143,7 +149,8 @@ fn keep_strings(value: &mut Value, literal: &Value, schema: &Value) {
     }
 }
 
-/// Removes empty fields, and makes `3.0` and `1e+06` whole numbers. Helm prints large numbers in the second form.
+/// Removes empty fields, and makes `3.0` and `1e+06` whole numbers. Helm prints large numbers in
+/// the second form.
 fn normalize(value: &mut Value) {
     match value {
         Value::Object(fields) => {

@@ -1,4 +1,5 @@
-//! Validates labels and annotations. With one that Kubernetes refuses, no lost member could come back.
+//! Validates labels and annotations. With one that Kubernetes refuses, no lost member could come
+//! back.
 
 use std::collections::BTreeMap;
 

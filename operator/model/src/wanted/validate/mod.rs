@@ -1,7 +1,9 @@
-//! Manifest → [`Cluster`], or a list of all problems: which field, what is wrong, what to write instead. Pure.
+//! Manifest → [`Cluster`], or a list of all problems: which field, what is wrong, what to write
+//! instead. Pure.
 //!
-//! First the text is checked against the CRD's own schema (`schema`), which finds all unknown fields and wrong types at
-//! once. Then the typed object is checked for what a schema cannot express.
+//! First the text is checked against the CRD's own schema (`schema`), which finds all unknown
+//! fields and wrong types at once. Then the typed object is checked for what a schema cannot
+//! express.
 
 mod backup;
 mod clients;
@@ -42,13 +44,15 @@ pub use storage::bytes;
 /// A problem with a manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The field, for example `spec.voters.replicas`. Empty if the problem concerns the manifest as a whole.
+    /// The field, for example `spec.voters.replicas`. Empty if the problem concerns the manifest as
+    /// a whole.
     pub path: String,
     /// The problem and its solution.
     pub message: String,
 }
 
-/// Parses a file with one `ZooKeeperEnsemble`, as YAML or JSON. Objects of other kinds are left out.
+/// Parses a file with one `ZooKeeperEnsemble`, as YAML or JSON. Objects of other kinds are left
+/// out.
 pub fn parse(text: &str) -> Result<ZooKeeperEnsemble, Vec<Problem>> {
     let mut all = read_each(text, typed)?;
     if all.len() == 1 {
@@ -62,7 +66,8 @@ pub fn parse(text: &str) -> Result<ZooKeeperEnsemble, Vec<Problem>> {
     Err(vec![Problem::new("", message)])
 }
 
-/// Parses and validates all ensembles of a file. If there are several, each problem says whose it is.
+/// Parses and validates all ensembles of a file. If there are several, each problem says whose it
+/// is.
 pub fn validate_all(text: &str) -> Result<Vec<Cluster>, Vec<Problem>> {
     read_each(text, |value| validate(&typed(value)?))
 }
@@ -269,7 +274,8 @@ fn duration(path: &str, text: Option<&str>, problems: &mut Vec<Problem>) -> Opti
     seconds.map(Duration::from_secs)
 }
 
-/// Checks `apiVersion`, `kind` and `metadata.name`, and that there are no unknown fields beside them.
+/// Checks `apiVersion`, `kind` and `metadata.name`, and that there are no unknown fields beside
+/// them.
 fn check_envelope(value: &Value, problems: &mut Vec<Problem>) {
     let Value::Object(fields) = value else {
         problems.push(Problem::new(

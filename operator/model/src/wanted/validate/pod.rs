@@ -1,4 +1,5 @@
-//! Merges the pod settings of a role over those of the ensemble, and rejects overrides of what identifies a member.
+//! Merges the pod settings of a role over those of the ensemble, and rejects overrides of what
+//! identifies a member.
 
 use k8s_openapi::DeepMerge;
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
@@ -8,7 +9,8 @@ use super::Problem;
 use super::metadata::{OWN, check_annotations, check_labels};
 use crate::crd::pod::{CONTAINER, PodSettings, is_own};
 
-/// The settings of a role over those of the ensemble. Maps are merged; lists and objects are replaced.
+/// The settings of a role over those of the ensemble. Maps are merged; lists and objects are
+/// replaced.
 pub(super) fn merged(common: &PodSettings, own: &PodSettings) -> PodSettings {
     let (common, own) = (common.clone(), own.clone());
     let mut merged = PodSettings {

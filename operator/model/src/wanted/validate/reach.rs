@@ -1,5 +1,6 @@
-//! Finds overrides that reach beyond a member's own pod: other service accounts, Secrets, foreign volumes, the node
-//! itself. A user who may edit an ensemble is not necessarily allowed to create such pods, but the operator is.
+//! Finds overrides that reach beyond a member's own pod: other service accounts, Secrets, foreign
+//! volumes, the node itself. A user who may edit an ensemble is not necessarily allowed to create
+//! such pods, but the operator is.
 
 use serde_json::{Map, Value, json};
 
@@ -66,7 +67,8 @@ fn check_container(path: &str, container: &Value, beyond: &mut Vec<String>) {
     }
 }
 
-/// True for the settings without which the Pod Security Standard `restricted` refuses a sidecar, and their like.
+/// True for the settings without which the Pod Security Standard `restricted` refuses a sidecar,
+/// and their like.
 fn restricts(field: &str, value: &Value) -> bool {
     match field {
         "allowPrivilegeEscalation" | "privileged" => *value == false,
@@ -148,7 +150,8 @@ const CONTAINER: [&str; 17] = [
 const SOURCE: [&str; 2] = ["fieldRef", "resourceFieldRef"];
 /// Without `hostPort` and `hostIP`, which take traffic that is meant for the node.
 const PORT: [&str; 3] = ["containerPort", "name", "protocol"];
-/// Calls that the kubelet makes from the node's network. With a `host` they go to others than the pod.
+/// Calls that the kubelet makes from the node's network. With a `host` they go to others than the
+/// pod.
 const HANDLERS: [&str; 5] = [
     "lifecycle/postStart",
     "lifecycle/preStop",

@@ -1,5 +1,5 @@
-//! Checks a value against a structural schema, as the API server does, but reports all problems at once and in plain
-//! words.
+//! Checks a value against a structural schema, as the API server does, but reports all problems at
+//! once and in plain words.
 
 use serde_json::Value;
 use zoo::words::nearest;

@@ -1,8 +1,10 @@
-//! Keeps a voter that has lost its disk waiting while another server votes only in the proposed configuration.
+//! Keeps a voter that has lost its disk waiting while another server votes only in the proposed
+//! configuration.
 //!
-//! It may have forgotten a promise to that server. It would not ask that server before it votes again, because
-//! observers get no proposals. So it waits until the configuration is committed. But the commit may need its vote, if
-//! another disk is full. So it is also admitted once this leader has proved that no forgotten promise matters.
+//! It may have forgotten a promise to that server. It would not ask that server before it votes
+//! again, because observers get no proposals. So it waits until the configuration is committed. But
+//! the commit may need its vote, if another disk is full. So it is also admitted once this leader
+//! has proved that no forgotten promise matters.
 
 use super::Leader;
 use crate::peer::local::{Context, Local};
@@ -24,7 +26,8 @@ impl Leader {
         if !observer || !self.is_established() || !would_miss_a_candidate(cx.local, id) {
             return false;
         }
-        // A joining server observes even with an intact disk, so it may give new promises while it waits.
+        // A joining server observes even with an intact disk, so it may give new promises while it
+        // waits.
         if !cx.local.configs.committed().is_voter(id) {
             return true;
         }

@@ -1,4 +1,5 @@
-//! The leader's broadcast: sends proposals at once, and commits them in order (docs/reference/protocol.md §4.8).
+//! The leader's broadcast: sends proposals at once, and commits them in order
+//! (docs/reference/protocol.md §4.8).
 
 use super::{Leader, Phase};
 use crate::peer::effect::{Effects, Leave, LogCommand, Notice};
@@ -84,9 +85,9 @@ impl Leader {
         self.hand_over_if_blocked(cx.now, cx.local)
     }
 
-    /// Hands over if this leader's disk accepts no writes and a transaction was committed that is not on it: the others
-    /// are then a quorum without this server. If they are not, no other server could lead better, and this one goes on
-    /// serving reads.
+    /// Hands over if this leader's disk accepts no writes and a transaction was committed that is
+    /// not on it: the others are then a quorum without this server. If they are not, no other
+    /// server could lead better, and this one goes on serving reads.
     pub(crate) fn hand_over_if_blocked(&mut self, now: Time, local: &Local) -> Result<(), Leave> {
         let blocked = local.disk_blocked && self.resigning_until.is_none();
         if blocked && local.history.applied() > local.history.flushed() {
@@ -164,7 +165,8 @@ impl Leader {
     }
 }
 
-/// The configuration in a proposal. The leader has built it itself, so a malformed one is a broken invariant.
+/// The configuration in a proposal. The leader has built it itself, so a malformed one is a broken
+/// invariant.
 fn reconfig(proposal: &Proposal) -> Result<Option<QuorumConfig>, Leave> {
     zab::reconfig(proposal).map_err(Leave::Halt)
 }

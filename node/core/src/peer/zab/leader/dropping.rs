@@ -16,8 +16,8 @@ impl Leader {
         accepted: Epoch,
         info: &LearnerInfo,
     ) -> Option<DropCause> {
-        // With the history, this learner would get a configuration that may not be committed, without knowing the
-        // committed one before it. Drop it for now: the next election tells it.
+        // With the history, this learner would get a configuration that may not be committed,
+        // without knowing the committed one before it. Drop it for now: the next election tells it.
         let is_behind = !self.is_established()
             && cx.local.configs.proposed().is_some()
             && info.config_version < cx.local.configs.committed().version;

@@ -31,8 +31,9 @@ impl Leader {
                         )
                     }) =>
                 {
-                    // A server that has lost its disk promises again after this time. So look at the clock here, too: this
-                    // process may have been suspended since the last tick.
+                    // A server that has lost its disk promises again after this time. So look at
+                    // the clock here, too: this process may have been suspended since the last
+                    // tick.
                     if self.establish_by <= cx.now {
                         return Err(Leave::look(
                             LeaveCause::NoQuorum,
@@ -64,9 +65,9 @@ impl Leader {
             || mutant!(EpochOldQuorum) && is_quorum([&**local.configs.committed()], promising)
     }
 
-    /// Like [`voters`](Self::voters), but for promises. It also counts servers that get their vote by a configuration
-    /// they have not heard of yet, and so connect as observers. They have acknowledged nothing so far, and learn of it
-    /// with NEWLEADER.
+    /// Like [`voters`](Self::voters), but for promises. It also counts servers that get their vote
+    /// by a configuration they have not heard of yet, and so connect as observers. They have
+    /// acknowledged nothing so far, and learn of it with NEWLEADER.
     fn promising(
         &self,
         local: &Local,
@@ -84,8 +85,8 @@ impl Leader {
 
     /// True if for some time now, this leader has had too few learners to be established.
     ///
-    /// A learner that loses its connection looks for a leader, and there is none for it before this one gives up. Only a
-    /// learner that needs a snapshot instead comes back, and does so at once.
+    /// A learner that loses its connection looks for a leader, and there is none for it before this
+    /// one gives up. Only a learner that needs a snapshot instead comes back, and does so at once.
     pub(super) fn is_deserted(&mut self, cx: &Context<'_>) -> bool {
         let awaits_promises = matches!(self.phase, Phase::AwaitingEpochAcks);
         let may_help = |state| {
@@ -111,8 +112,8 @@ impl Leader {
         since.after(cx.local.connect_ms()) <= cx.now
     }
 
-    /// Chooses the new epoch once a quorum is connected: greater than any that a voter has promised, and than the
-    /// configuration's.
+    /// Chooses the new epoch once a quorum is connected: greater than any that a voter has
+    /// promised, and than the configuration's.
     fn fix_epoch(&mut self, cx: &mut Context<'_>) {
         let voters = self.learners.values();
         let voters = voters.filter(|l| cx.local.configs.is_voter(l.id));
@@ -122,8 +123,8 @@ impl Leader {
         });
         let known = cx.local.accepted_epoch.max(cx.local.late_promise);
         let newest = accepted.fold(known.max(cx.local.options.standby.floor()), Epoch::max);
-        // The configuration may be newer than the data, if those were deleted or restored. Its version is a zxid, and
-        // that of the next one must be greater.
+        // The configuration may be newer than the data, if those were deleted or restored. Its
+        // version is a zxid, and that of the next one must be greater.
         let of_config = cx.local.configs.last_seen().version.epoch();
         let newest = newest.max(of_config.min(Epoch(newest.0 + limits::EPOCHS_AHEAD)));
         let epoch = match cx.local.is_standalone() {
@@ -136,15 +137,16 @@ impl Leader {
             let leader = learner.answer;
             cx.effects.send(*link, Packet::LeaderInfo { epoch, leader });
         }
-        // After the packets, so that all servers flush their promises at the same time. This one is on disk before any answer is
-        // read. If a crash loses it, no epoch was opened with it, and the others' promises of this epoch do not count a second time.
+        // After the packets, so that all servers flush their promises at the same time. This one is
+        // on disk before any answer is read. If a crash loses it, no epoch was opened with it, and
+        // the others' promises of this epoch do not count a second time.
         cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
         self.phase = Phase::AwaitingEpochAcks;
         self.establish_by = cx.now.after(cx.local.timing.init_ms());
     }
 
-    /// Opens the epoch once a quorum has promised to follow it: no other server can lead an older one any more. The
-    /// leader's own history becomes the start of the new epoch.
+    /// Opens the epoch once a quorum has promised to follow it: no other server can lead an older
+    /// one any more. The leader's own history becomes the start of the new epoch.
     fn open_epoch(&mut self, cx: &mut Context<'_>) {
         if !cx.local.is_standalone() {
             cx.local.current_epoch = cx.local.accepted_epoch;
@@ -160,7 +162,8 @@ impl Leader {
         }
         self.phase = Phase::Synchronization;
         self.synchronize_waiting(cx);
-        // After the packets again, as in Apache. A leader that crashes in between is like a follower that has not got NEWLEADER yet.
+        // After the packets again, as in Apache. A leader that crashes in between is like a
+        // follower that has not got NEWLEADER yet.
         if !cx.local.is_standalone() {
             cx.effects
                 .push(Effect::SaveCurrentEpoch(cx.local.current_epoch));
@@ -169,11 +172,13 @@ impl Leader {
 
     /// Synchronizes the learners that wait for it.
     ///
-    /// One of Apache's with a longer log needs a snapshot that hides the rest (`send_history`). Only a tree with our whole
-    /// history can do that. So it waits until we are established, unless its promise was counted: then we may need it for that.
-    /// We need it, too, if another follower fails, so it does not wait for long.
+    /// One of Apache's with a longer log needs a snapshot that hides the rest (`send_history`).
+    /// Only a tree with our whole history can do that. So it waits until we are established, unless
+    /// its promise was counted: then we may need it for that. We need it, too, if another follower
+    /// fails, so it does not wait for long.
     ///
-    /// A standby always waits until then. Our history may yet be lost, and it would refuse all later leaders for lacking that.
+    /// A standby always waits until then. Our history may yet be lost, and it would refuse all
+    /// later leaders for lacking that.
     pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
         let last = cx.local.history.last();
         let is_ready = self.is_established() || cx.local.history.applied() == last;
@@ -200,7 +205,8 @@ impl Leader {
         }
     }
 
-    /// Sends a learner what it lacks, then NEWLEADER, unless it must queue for a snapshot. From then on it gets every new proposal.
+    /// Sends a learner what it lacks, then NEWLEADER, unless it must queue for a snapshot. From
+    /// then on it gets every new proposal.
     fn synchronize(
         &mut self,
         cx: &mut Context<'_>,
@@ -212,7 +218,8 @@ impl Leader {
             return;
         };
         let history = &cx.local.history;
-        // Until the leader is established, its whole history counts as committed: the epoch starts with it.
+        // Until the leader is established, its whole history counts as committed: the epoch starts
+        // with it.
         let committed = if matches!(self.phase, Phase::Broadcast(_)) {
             history.applied()
         } else {
@@ -223,8 +230,8 @@ impl Leader {
         }
         let give_up_at = cx.now.after(cx.local.timing.init_ms());
         send_history(cx, link, learner, last_zxid, committed, give_up_at);
-        // Likewise, the last seen configuration takes effect when the leader is established. A later one must be
-        // committed first.
+        // Likewise, the last seen configuration takes effect when the leader is established. A
+        // later one must be committed first.
         let config = if matches!(self.phase, Phase::Broadcast(_)) {
             cx.local.configs.committed()
         } else {
@@ -234,7 +241,8 @@ impl Leader {
         send_new_leader(cx, link, learner, &config);
     }
 
-    /// Establishes the leader once a quorum has its history: all of it is committed, and new proposals are accepted.
+    /// Establishes the leader once a quorum has its history: all of it is committed, and new
+    /// proposals are accepted.
     fn activate(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         while let Some(proposal) = cx.local.history.apply_next() {
             cx.effects.push(Notice::Commit(proposal));

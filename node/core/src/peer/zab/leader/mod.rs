@@ -5,7 +5,8 @@
 //! Synchronization ─quorum has the history─► Broadcast
 //! ```
 //!
-//! Each learner goes through the same phases. One that connects late catches up with the leader's current phase.
+//! Each learner goes through the same phases. One that connects late catches up with the leader's
+//! current phase.
 
 use std::collections::BTreeMap;
 
@@ -194,8 +195,8 @@ impl Leader {
 
     /// This process was suspended for `ms`.
     pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, local: &Local) {
-        // Do not extend the deadline once others have promised. A server that has lost its disk waits only this long
-        // before it may promise again.
+        // Do not extend the deadline once others have promised. A server that has lost its disk
+        // waits only this long before it may promise again.
         if matches!(self.phase, Phase::Discovery) {
             self.establish_by = self.establish_by.after(ms);
         }
@@ -209,8 +210,8 @@ impl Leader {
         }
     }
 
-    /// Another server can be reached again. If this one waits for followers after many setbacks, it does so no longer than after
-    /// none: the others may find a better leader now.
+    /// Another server can be reached again. If this one waits for followers after many setbacks, it
+    /// does so no longer than after none: the others may find a better leader now.
     pub(crate) fn hurry(&mut self, now: Time, local: &Local) {
         if matches!(self.phase, Phase::Discovery) {
             self.establish_by = self.establish_by.min(now.after(local.discovery_ms()));
@@ -303,7 +304,8 @@ impl Leader {
         let Some(learner) = self.learners.get_mut(&link) else {
             return Ok(());
         };
-        // A client's request may have been queued for a long time. It counted as a sign of life when it arrived.
+        // A client's request may have been queued for a long time. It counted as a sign of life
+        // when it arrived.
         if !packet.is_of_client() {
             learner.silent_at = cx.now.after(learner.limit_ms(cx.local));
             learner.silence.heard(cx.now);
@@ -344,7 +346,8 @@ impl Leader {
         }
     }
 
-    /// A learner is alive. Its answers to pings may wait behind a snapshot, or behind the requests of its clients.
+    /// A learner is alive. Its answers to pings may wait behind a snapshot, or behind the requests
+    /// of its clients.
     pub(crate) fn sign_of_life(&mut self, now: Time, local: &Local, link: LinkId) {
         if let Some(learner) = self.learners.get_mut(&link) {
             learner.silent_at = now.after(learner.limit_ms(local));
@@ -400,8 +403,8 @@ impl Leader {
             && cx.local.configs.is_voter(info.id)
             && accepted > cx.local.accepted_epoch
         {
-            // It has promised a later epoch to a leader that was never established, so it can never follow this one.
-            // Start a newer epoch.
+            // It has promised a later epoch to a leader that was never established, so it can never
+            // follow this one. Start a newer epoch.
             cx.local.late_promise = cx.local.late_promise.max(accepted);
             return Err(Leave::Look(
                 LeaveCause::LaterEpoch,
@@ -468,8 +471,8 @@ impl Leader {
                 if zxid > cx.local.history.last() {
                     return self.drop_link(cx, link, DropCause::Protocol);
                 }
-                // Apache's followers may ack a proposal before NEWLEADER. Remember that ack and count it once NEWLEADER
-                // is acked.
+                // Apache's followers may ack a proposal before NEWLEADER. Remember that ack and
+                // count it once NEWLEADER is acked.
                 learner.early_ack = learner.early_ack.max(Some(zxid));
                 return Ok(());
             }
@@ -529,8 +532,8 @@ impl Leader {
         }
     }
 
-    /// Steps down if this leader no longer hears a quorum. It cannot commit then, even if the others still hear it, and
-    /// need not wait for the connections to break.
+    /// Steps down if this leader no longer hears a quorum. It cannot commit then, even if the
+    /// others still hear it, and need not wait for the connections to break.
     fn check_hearing(&self, now: Time, local: &Local) -> Result<(), Leave> {
         let is_heard = |id: ServerId| {
             let mut followers = self.followers();
@@ -546,7 +549,8 @@ impl Leader {
         Ok(())
     }
 
-    /// Steps down if no quorum is connected. This leader cannot commit then, and another may lead already.
+    /// Steps down if no quorum is connected. This leader cannot commit then, and another may lead
+    /// already.
     fn check_quorum(&self, local: &Local) -> Result<(), Leave> {
         if self.is_established()
             && !local

@@ -1,16 +1,20 @@
-//! Finds the server whose tree has diverged, and lets it start over (docs/internals/guarantees.md#diverged-trees).
+//! Finds the server whose tree has diverged, and lets it start over
+//! (docs/internals/guarantees.md#diverged-trees).
 //!
 //! ```text
 //! a mismatch ──► all are asked for their digests at one zxid ──► a quorum of witnesses agrees ──► one that differs starts over
 //!                                                            └─► otherwise the log names the tie
 //! ```
 //!
-//! A majority alone proves nothing, because a wrong tree spreads. Suppose server 2 has a flipped bit, leads for a while, and brings
-//! server 3 up to date. Then both differ from server 1, which is right. So a server is a witness against another only if the two
-//! once had the same digest, and the witness has copied nothing since. Two witnesses with equal trees did not get them from each
-//! other, and two faults do not give the same digest. Whatever a server forgets only makes it less of a witness.
+//! A majority alone proves nothing, because a wrong tree spreads. Suppose server 2 has a flipped
+//! bit, leads for a while, and brings server 3 up to date. Then both differ from server 1, which is
+//! right. So a server is a witness against another only if the two once had the same digest, and
+//! the witness has copied nothing since. Two witnesses with equal trees did not get them from each
+//! other, and two faults do not give the same digest. Whatever a server forgets only makes it less
+//! of a witness.
 //!
-//! The server that starts over is like one that has lost its disk, so all rules for those keep the acknowledged writes safe.
+//! The server that starts over is like one that has lost its disk, so all rules for those keep the
+//! acknowledged writes safe.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +65,8 @@ struct Tree<'a> {
 }
 
 impl Answer {
-    /// True if this tree had stopped to agree by `zxid`. So an order to start over then was lost with its connection.
+    /// True if this tree had stopped to agree by `zxid`. So an order to start over then was lost
+    /// with its connection.
     fn is_older_than(&self, zxid: Zxid) -> bool {
         let mut agreed = self.provenance.agreed.iter();
         agreed.any(|it| *it.end() <= zxid) && !mutant!(LostOrderCounts)
@@ -147,7 +152,8 @@ impl Leader {
         self.drop_link(cx, link, DropCause::Diverged)
     }
 
-    /// The question follows the last commit on each connection, so all trees are at the same transaction when they get to it.
+    /// The question follows the last commit on each connection, so all trees are at the same
+    /// transaction when they get to it.
     fn ask_for_digests(&mut self, cx: &mut Context<'_>) {
         let is_open = self
             .repairs
@@ -176,7 +182,8 @@ impl Leader {
         }
     }
 
-    /// Logs who agrees with whom, if the last digest poll has found a difference and has ended without a repair.
+    /// Logs who agrees with whom, if the last digest poll has found a difference and has ended
+    /// without a repair.
     fn name_tie(&self, cx: &mut Context<'_>) {
         let mut trees = self.trees(cx.now, cx.local);
         trees.sort_by_key(|it| it.id);
@@ -198,7 +205,8 @@ impl Leader {
         cx.local.warn(cx.local.my_id, line, cx.effects);
     }
 
-    /// True if all learners can take part, and nothing else is going on: no change of the leader or the membership, and no other repair.
+    /// True if all learners can take part, and nothing else is going on: no change of the leader or
+    /// the membership, and no other repair.
     fn may_repair(&self, now: Time, local: &Local) -> bool {
         let is_in_place = |l: &LearnerLink| {
             l.state == LearnerState::Active && !(l.observer && local.configs.is_voter(l.id))
@@ -246,8 +254,8 @@ impl Leader {
         all.filter(|it| it.answer.digest.is_some()).collect()
     }
 
-    /// A server that differs from a quorum of witnesses. Any other than this one is repaired only if this one has their tree,
-    /// because that is what it would get.
+    /// A server that differs from a quorum of witnesses. Any other than this one is repaired only
+    /// if this one has their tree, because that is what it would get.
     fn odd_one(&self, now: Time, local: &Local) -> Option<ServerId> {
         let trees = self.trees(now, local);
         let (own, others) = trees.split_first().filter(|it| it.0.id == local.my_id)?;
@@ -276,7 +284,8 @@ impl Leader {
 }
 
 impl Poll {
-    /// Takes a part of an answer. Each begins with [`Health::Copied`], so the rest of one to an earlier question counts for nothing.
+    /// Takes a part of an answer. Each begins with [`Health::Copied`], so the rest of one to an
+    /// earlier question counts for nothing.
     fn hear(&mut self, link: LinkId, part: Health) {
         match (part, self.answers.get_mut(&link)) {
             (Health::Copied(zxid), _) => {

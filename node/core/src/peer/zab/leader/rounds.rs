@@ -1,8 +1,8 @@
 //! Rounds of pings, which prove that this server still leads.
 //!
-//! A follower that answers a ping had not left this leader when it did. Suppose a question arrives, and then a quorum
-//! answers a round that began after it. No other server led yet when the question arrived, so this leader can answer
-//! from what it knows.
+//! A follower that answers a ping had not left this leader when it did. Suppose a question arrives,
+//! and then a quorum answers a round that began after it. No other server led yet when the question
+//! arrived, so this leader can answer from what it knows.
 
 use super::{Leader, Phase};
 use crate::peer::effect::LinkId;
@@ -33,7 +33,8 @@ impl Leader {
         links.map(|l| l.asked_at).max()
     }
 
-    /// Asks for a new round soon. It starts when the current one is answered, so that many requests share one.
+    /// Asks for a new round soon. It starts when the current one is answered, so that many requests
+    /// share one.
     pub(crate) fn request_round(&mut self, cx: &mut Context<'_>) {
         self.is_round_requested = true;
         self.ping_if_requested(cx);
@@ -45,10 +46,11 @@ impl Leader {
         }
     }
 
-    /// Starts a round. It includes learners that are still synchronizing, unless they are Apache's, which do not expect
-    /// pings then. So they notice soon if this server hangs.
+    /// Starts a round. It includes learners that are still synchronizing, unless they are Apache's,
+    /// which do not expect pings then. So they notice soon if this server hangs.
     pub(super) fn ping(&mut self, cx: &mut Context<'_>) {
-        // Nobody asks anything before this leader is established, so it needs no new round until then.
+        // Nobody asks anything before this leader is established, so it needs no new round until
+        // then.
         if self.is_established() {
             self.round += 1;
         }
@@ -79,7 +81,8 @@ impl Leader {
         }
     }
 
-    /// Up to this time, no later leader was established: a quorum has answered pings that were sent then or later.
+    /// Up to this time, no later leader was established: a quorum has answered pings that were sent
+    /// then or later.
     pub(super) fn followed_at(&self, local: &Local) -> Time {
         self.by_quorum(local, |l| l.asked_at)
     }

@@ -1,7 +1,8 @@
 //! A leader that hands over to a voter of the superuser's choice.
 //!
-//! It resigns as always, but its handover notice names the successor. The other voters then do not stand for election for a moment. No
-//! rule for votes changes, so the successor wins only with a history that is as new as its voters'.
+//! It resigns as always, but its handover notice names the successor. The other voters then do not
+//! stand for election for a moment. No rule for votes changes, so the successor wins only with a
+//! history that is as new as its voters'.
 
 use super::Leader;
 use crate::peer::effect::Leave;
@@ -11,7 +12,8 @@ use crate::proto::quorum::Packet;
 use crate::zxid::{ServerId, Time};
 
 impl Leader {
-    /// Checks that a voter would win the election, and could serve at once. The error is the reason why not.
+    /// Checks that a voter would win the election, and could serve at once. The error is the reason
+    /// why not.
     pub(crate) fn may_hand_over_to(
         &self,
         now: Time,
@@ -41,7 +43,8 @@ impl Leader {
         let Some(follower) = heard else {
             return Err(format!("server {id} is down, or has not caught up yet"));
         };
-        // That deadline is `sync_ms` after the oldest committed proposal that it has not acknowledged.
+        // That deadline is `sync_ms` after the oldest committed proposal that it has not
+        // acknowledged.
         let deadline = follower.gives_up_at(local.history.applied());
         if deadline.after(timing.silence_min_ms / 2) < now.after(timing.sync_ms()) {
             return Err(format!("server {id} is behind"));
@@ -66,7 +69,8 @@ impl Leader {
         self.resign(now, local)
     }
 
-    /// Tells the learners that this leader steps down on purpose. A successor that has left meanwhile is not named.
+    /// Tells the learners that this leader steps down on purpose. A successor that has left
+    /// meanwhile is not named.
     pub(super) fn announce_stop(&self, cx: &mut Context<'_>) {
         let follows = |id: &ServerId| self.followers().any(|l| l.id == *id);
         let successor = self.successor.filter(follows);

@@ -87,11 +87,13 @@ impl Learner {
         });
     }
 
-    /// The leader waits for its disk, or an observer master for a large packet. The answer to the call may take longer, too.
+    /// The leader waits for its disk, or an observer master for a large packet. The answer to the
+    /// call may take longer, too.
     pub(super) fn leader_is_alive(&mut self, cx: &Context<'_>) {
         let until = cx.now.after(cx.local.timing.silence_min_ms);
         self.answers_by = self.answers_by.max(until);
-        // A slow disk says nothing about the link. If it hangs, the leader falls silent, and must not have earned time by that.
+        // A slow disk says nothing about the link. If it hangs, the leader falls silent, and must
+        // not have earned time by that.
         if self.relay.is_none() && !mutant!(AliveIsAGap) {
             self.silence.skip_beat(cx.now);
         }
@@ -140,7 +142,8 @@ impl Learner {
                 return Ok(());
             }
             State::AwaitingLink => {}
-            // A proxy in front of a leader that does not listen yet accepts the connection and closes it at once.
+            // A proxy in front of a leader that does not listen yet accepts the connection and
+            // closes it at once.
             State::AwaitingLeaderInfo { since } if now < since.after(pause_ms) => {}
             _ => {
                 return Err(Leave::Look(

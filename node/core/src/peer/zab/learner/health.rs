@@ -27,8 +27,9 @@ impl Learner {
         }
     }
 
-    /// Answers only from a disk that works, and not before a stop. The leader relies on those who agree to keep the quorum while
-    /// another server is repaired. A leader of 0.4.0 gets no answer, because it would let a copy outvote the right tree.
+    /// Answers only from a disk that works, and not before a stop. The leader relies on those who
+    /// agree to keep the quorum while another server is repaired. A leader of 0.4.0 gets no answer,
+    /// because it would let a copy outvote the right tree.
     pub(crate) fn report_digests(&mut self, cx: &mut Context<'_>, digests: &Digests) {
         let is_unfit = cx.local.is_standby() || cx.local.disk_blocked || cx.local.is_stopping;
         if is_unfit || !self.has_judge() {

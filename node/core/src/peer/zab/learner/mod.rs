@@ -1,11 +1,11 @@
-//! A follower or an observer. It takes over its leader's history, then logs what the leader proposes and applies what
-//! the leader commits (docs/reference/protocol.md §4.2–§4.8).
+//! A follower or an observer. It takes over its leader's history, then logs what the leader
+//! proposes and applies what the leader commits (docs/reference/protocol.md §4.2–§4.8).
 //!
-//! Nothing is applied before UPTODATE, because only then is it certain that a quorum has the history. There are two
-//! exceptions. What follows a snapshot becomes part of the new tree, which nobody reads before UPTODATE. And what an established
-//! leader has committed is applied early if it would take too much memory to keep.
-//! Synchronization ends in
-//! one transition: once the history is durable, this server saves the epoch and then acknowledges NEWLEADER.
+//! Nothing is applied before UPTODATE, because only then is it certain that a quorum has the
+//! history. There are two exceptions. What follows a snapshot becomes part of the new tree, which
+//! nobody reads before UPTODATE. And what an established leader has committed is applied early if
+//! it would take too much memory to keep. Synchronization ends in one transition: once the history
+//! is durable, this server saves the epoch and then acknowledges NEWLEADER.
 
 mod call;
 mod health;
@@ -47,7 +47,8 @@ enum State {
     AwaitingTruncation { to: Zxid, kept: Vec<Packet> },
     /// The rest of a snapshot.
     AwaitingSnapshot { zxid: Zxid },
-    /// NEWLEADER, after a snapshot and the packets that follow it. Until then, this server keeps its own history.
+    /// NEWLEADER, after a snapshot and the packets that follow it. Until then, this server keeps
+    /// its own history.
     AwaitingRest {
         zxid: Zxid,
         config: Option<QuorumConfig>,
@@ -72,10 +73,11 @@ pub(crate) struct Learner {
     pub(crate) relay: Option<ServerId>,
     search: Search,
     state: State,
-    /// Epoch of the leader we follow; until LEADERINFO arrives, that of our own history. An observer's accepted epoch
-    /// may be later: that of a leader that was never established.
+    /// Epoch of the leader we follow; until LEADERINFO arrives, that of our own history. An
+    /// observer's accepted epoch may be later: that of a leader that was never established.
     epoch: Epoch,
-    /// How long to retry connecting. One of Apache's leaders opens its port some time after it is elected.
+    /// How long to retry connecting. One of Apache's leaders opens its port some time after it is
+    /// elected.
     calls_until: Time,
     /// When the leader counts as gone if it does not answer the call.
     answers_by: Time,
@@ -87,20 +89,22 @@ pub(crate) struct Learner {
     question: Question,
     /// The history is committed up to here, but perhaps not applied yet.
     committed: Zxid,
-    /// True if the leader has committed a transaction of its own epoch. That proves what UPTODATE will say.
+    /// True if the leader has committed a transaction of its own epoch. That proves what UPTODATE
+    /// will say.
     is_established: bool,
     /// The history up to here needs no more acks.
     acked: Zxid,
     /// Set while an acknowledged proposal waits for its commit.
     stall: Option<Stall>,
     trickle: Trickle,
-    /// The history must be durable up to here before this server counts: its end at NEWLEADER, or at the answer to the
-    /// question. Later transactions do not matter. While clients keep writing, the disk never has all of them.
+    /// The history must be durable up to here before this server counts: its end at NEWLEADER, or
+    /// at the answer to the question. Later transactions do not matter. While clients keep writing,
+    /// the disk never has all of them.
     needed: Zxid,
     /// The configuration in NEWLEADER. It takes effect with UPTODATE.
     config: Option<QuorumConfig>,
-    /// True if the leader must send a snapshot, because the log cannot be truncated where it wants, or has another
-    /// transaction there, or because a standby must check it.
+    /// True if the leader must send a snapshot, because the log cannot be truncated where it wants,
+    /// or has another transaction there, or because a standby must check it.
     ask_all: bool,
     /// The extensions that the leader has agreed to.
     pub(crate) feature_level: FeatureLevel,
@@ -160,7 +164,8 @@ impl Learner {
         )
     }
 
-    /// True if the other side has answered the current call, and so has agreed to the feature level.
+    /// True if the other side has answered the current call, and so has agreed to the feature
+    /// level.
     pub(crate) fn is_answered(&self) -> bool {
         !self.is_calling() && !matches!(self.state, State::AwaitingLeaderInfo { .. })
     }
@@ -179,7 +184,8 @@ impl Learner {
             | State::AwaitingLeaderInfo { .. } => self.answers_by,
             // The leader's pings wait behind the snapshot.
             State::AwaitingSnapshot { .. } => self.silence.ends_after(timing.init_ms()),
-            // It pings from the beginning. On a slow disk it may pause, and then it gets more time with each attempt.
+            // It pings from the beginning. On a slow disk it may pause, and then it gets more time
+            // with each attempt.
             _ if self.feature_level.has(Extension::EarlyPings) => {
                 let ms = timing.doubled(timing.silence_min_ms, local.slow_attempts);
                 self.silence.ends_after(ms)
@@ -351,7 +357,8 @@ impl Learner {
         }
     }
 
-    /// Keeps a packet for later while the log is truncated or the rest of a new history arrives. Returns any other.
+    /// Keeps a packet for later while the log is truncated or the rest of a new history arrives.
+    /// Returns any other.
     fn hold_back(&mut self, packet: Packet) -> Option<Packet> {
         match &mut self.state {
             State::AwaitingTruncation { kept, .. } => kept.push(packet),
@@ -405,7 +412,8 @@ impl Learner {
         let early = mutant!(Zk4685 | EarlyAck) && self.state == State::AwaitingOwnDisk;
         if matches!(self.state, State::AwaitingUpToDate | State::Broadcasting) || early {
             if cx.local.owes_epoch {
-                // The epoch may be saved only after its whole history, and that is how each connection begins.
+                // The epoch may be saved only after its whole history, and that is how each
+                // connection begins.
                 return Err(Leave::look(
                     LeaveCause::NewRole,
                     "this server keeps its history on disk now",
@@ -416,7 +424,8 @@ impl Learner {
         Ok(())
     }
 
-    /// Acks the proposals that are on disk, in order. Apache's leaders need each ack, ours only the last.
+    /// Acks the proposals that are on disk, in order. Apache's leaders need each ack, ours only the
+    /// last.
     fn ack(&mut self, history: &History, effects: &mut Effects) {
         if self.observer {
             return;
@@ -505,7 +514,8 @@ impl Learner {
         Ok(())
     }
 
-    /// Leaders also send commits for a history that a quorum does not have yet, but never with their own epoch.
+    /// Leaders also send commits for a history that a quorum does not have yet, but never with
+    /// their own epoch.
     fn note_committed(&mut self, zxid: Zxid) {
         self.is_established |= zxid > self.epoch.start();
     }
@@ -550,7 +560,8 @@ impl Learner {
         Ok(())
     }
 
-    /// Leaves the leader if this server changes between follower and observer: a connection cannot change its kind.
+    /// Leaves the leader if this server changes between follower and observer: a connection cannot
+    /// change its kind.
     fn check_role(&self, local: &Local) -> Result<(), Leave> {
         if self.observer != local.only_observes()
             || self.relay.is_some() && !relays::may_use_relay(local)
@@ -563,9 +574,9 @@ impl Learner {
         self.check_promise(local)
     }
 
-    /// Leaves the leader if this server has promised a later epoch and now has a vote. Without a vote that did not
-    /// matter; with one it is bound by the promise. The leader hears of it when this server connects again, and starts
-    /// a later epoch.
+    /// Leaves the leader if this server has promised a later epoch and now has a vote. Without a
+    /// vote that did not matter; with one it is bound by the promise. The leader hears of it when
+    /// this server connects again, and starts a later epoch.
     fn check_promise(&self, local: &Local) -> Result<(), Leave> {
         let accepted = local.accepted_epoch;
         if accepted > self.epoch && local.configs.is_voter(local.my_id) {

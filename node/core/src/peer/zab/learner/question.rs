@@ -1,10 +1,11 @@
-//! A question to the leader, for a server that has lost its disk. The answer proves that the leader has a quorum without this
-//! server. Old packets and clocks cannot pretend that.
+//! A question to the leader, for a server that has lost its disk. The answer proves that the leader
+//! has a quorum without this server. Old packets and clocks cannot pretend that.
 //!
-//! Our leaders are asked about a session that does not exist. They answer once a quorum has confirmed that it still follows them.
-//! Apache's would answer at once, so they get a write that fails and changes nothing: the answer is its commit. That also proves
-//! that everything is committed which this server may have acknowledged before it lost its disk. Apache's leaders never forget such
-//! an ack.
+//! Our leaders are asked about a session that does not exist. They answer once a quorum has
+//! confirmed that it still follows them. Apache's would answer at once, so they get a write that
+//! fails and changes nothing: the answer is its commit. That also proves that everything is
+//! committed which this server may have acknowledged before it lost its disk. Apache's leaders
+//! never forget such an ack.
 
 use bytes::BytesMut;
 
@@ -30,13 +31,14 @@ pub(super) enum Question {
 }
 
 impl Learner {
-    /// Restores this server's vote if the leader's history has replaced what it had lost. It then connects again as a
-    /// voter.
+    /// Restores this server's vote if the leader's history has replaced what it had lost. It then
+    /// connects again as a voter.
     pub(super) fn restore_vote(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         if cx.local.is_whole() {
             return Ok(());
         }
-        // No leader has ever counted a site's promise or ack, so it has forgotten nothing that matters.
+        // No leader has ever counted a site's promise or ack, so it has forgotten nothing that
+        // matters.
         if cx.local.is_site() {
             if cx.local.history.is_durable_to(self.needed) {
                 cx.local.mark_whole(cx.effects);

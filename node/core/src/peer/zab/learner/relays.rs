@@ -1,11 +1,12 @@
 //! An observer's choice among the observer masters.
 //!
-//! Each observer has its own master without asking anybody: see [`own_master`]. If that one does not take it, it tries the
-//! followers, and then the leader. Later it moves to its own. That disconnects its clients, so it first asks on a second connection
-//! if it would be taken.
+//! Each observer has its own master without asking anybody: see [`own_master`]. If that one does
+//! not take it, it tries the followers, and then the leader. Later it moves to its own. That
+//! disconnects its clients, so it first asks on a second connection if it would be taken.
 //!
-//! An empty observer gets the tree from a master, too, but does not serve there. Only the leader can confirm that a history is
-//! whole, so it goes on to the leader, which has no more to send than the last few writes.
+//! An empty observer gets the tree from a master, too, but does not serve there. Only the leader
+//! can confirm that a history is whole, so it goes on to the leader, which has no more to send than
+//! the last few writes.
 
 use super::Learner;
 use crate::peer::cause::LeaveCause;
@@ -48,8 +49,8 @@ impl Search {
         }
     }
 
-    /// The master to call now; `None` for the leader. That also gets every second attempt after a setback, because it may need this
-    /// server's promise.
+    /// The master to call now; `None` for the leader. That also gets every second attempt after a
+    /// setback, because it may need this server's promise.
     pub(super) fn choose(
         &mut self,
         now: Time,
@@ -106,7 +107,8 @@ impl Learner {
         if own == present {
             return;
         }
-        // Any follower is better than the leader, so every second probe from there goes to one of them in turn.
+        // Any follower is better than the leader, so every second probe from there goes to one of
+        // them in turn.
         let turns = self.search.turns;
         self.search.turns += 1;
         let other = in_turn(
@@ -136,7 +138,8 @@ impl Learner {
     ) -> Result<(), Leave> {
         match (self.search.probed_by(link), packet) {
             (Some(better), Packet::LeaderInfo { epoch, .. }) if *epoch >= self.epoch => {
-                // An observer opens its election connections only in an election, so what it knows of this one is outdated.
+                // An observer opens its election connections only in an election, so what it knows
+                // of this one is outdated.
                 cx.local.links.retain(|id, is_up| *id != better || *is_up);
                 let why = match better == self.leader {
                     true => "moves to the leader, to be its zone's observer master".into(),
@@ -148,7 +151,8 @@ impl Learner {
         }
     }
 
-    /// Leaves an observer master if this server's tree differs. Only the leader compares trees, and orders a repair.
+    /// Leaves an observer master if this server's tree differs. Only the leader compares trees, and
+    /// orders a repair.
     pub(crate) fn leave_master_if_diverged(&self, local: &Local) -> Result<(), Leave> {
         if self.relay.is_some() && self.is_broadcasting() && local.has_mismatch() {
             let why = "its tree differs, so it asks the leader";
@@ -171,10 +175,12 @@ fn prefers_master(local: &Local) -> bool {
     is_wanted && local.is_whole() && !local.has_mismatch()
 }
 
-/// The server that this observer should learn from. The followers in its zone get the observers in turn, by the order of their ids.
+/// The server that this observer should learn from. The followers in its zone get the observers in
+/// turn, by the order of their ids.
 ///
-/// Suppose voters 1, 2 and 3 have a zone each, and 3 leads. Its zone has no follower, and its observers 6, 9 and 12 must neither
-/// burden the leader nor each fetch the writes from another zone. So 6 learns from the leader, and 9 and 12 learn from 6.
+/// Suppose voters 1, 2 and 3 have a zone each, and 3 leads. Its zone has no follower, and its
+/// observers 6, 9 and 12 must neither burden the leader nor each fetch the writes from another
+/// zone. So 6 learns from the leader, and 9 and 12 learn from 6.
 fn own_master(local: &Local, leader: ServerId) -> ServerId {
     let (all, rank) = (followers(local, leader), rank(local));
     let is_near = |id: &ServerId| local.near_servers.contains(id);
@@ -187,7 +193,8 @@ fn own_master(local: &Local, leader: ServerId) -> ServerId {
         .unwrap_or(leader)
 }
 
-/// How long a server waits before it calls again. Observers spread evenly over the configured delay.
+/// How long a server waits before it calls again. Observers spread evenly over the configured
+/// delay.
 pub(super) fn delay_ms(local: &Local) -> u64 {
     let observers = observers(local).count();
     match local.has_served && may_use_relay(local) {

@@ -1,8 +1,9 @@
 //! Notices a leader that pings but commits nothing.
 //!
-//! For example, the disk of leader 3 hangs, and server 1 does not reach it. Server 2 acknowledges proposals, but that is no quorum.
-//! The leader stays, because it can still serve reads and takes server 1 for dead. Only server 2 knows better: server 1 asks it
-//! for its vote. So server 2 leaves, and the two elect a leader.
+//! For example, the disk of leader 3 hangs, and server 1 does not reach it. Server 2 acknowledges
+//! proposals, but that is no quorum. The leader stays, because it can still serve reads and takes
+//! server 1 for dead. Only server 2 knows better: server 1 asks it for its vote. So server 2
+//! leaves, and the two elect a leader.
 
 use super::Learner;
 use crate::peer::cause::LeaveCause;
@@ -29,8 +30,8 @@ impl Learner {
         }
     }
 
-    /// Leaves a leader that has committed nothing for `syncLimit`, if this message comes from a voter that could help to elect
-    /// another one.
+    /// Leaves a leader that has committed nothing for `syncLimit`, if this message comes from a
+    /// voter that could help to elect another one.
     pub(crate) fn leave_if_stalled(
         &self,
         local: &Local,

@@ -1,5 +1,5 @@
-//! How a learner takes over its leader's history: the promise, the truncation or snapshot, and the end of
-//! synchronization.
+//! How a learner takes over its leader's history: the promise, the truncation or snapshot, and the
+//! end of synchronization.
 
 use super::{Learner, State};
 use crate::peer::cause::LeaveCause;
@@ -40,11 +40,13 @@ impl Learner {
         }
     }
 
-    /// Replaces this server's history by the leader's, if that begins with a snapshot. All of it has arrived.
+    /// Replaces this server's history by the leader's, if that begins with a snapshot. All of it
+    /// has arrived.
     ///
-    /// The snapshot can end before transactions that are committed: a new leader applies its own history only once it
-    /// is established. This server may have acknowledged them to an earlier leader, so it must not lose them for a
-    /// moment. Therefore they become part of the snapshot that replaces the history on disk.
+    /// The snapshot can end before transactions that are committed: a new leader applies its own
+    /// history only once it is established. This server may have acknowledged them to an earlier
+    /// leader, so it must not lose them for a moment. Therefore they become part of the snapshot
+    /// that replaces the history on disk.
     pub(super) fn replace_history(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         let State::AwaitingRest { zxid, config, kept } = &mut self.state else {
             return Ok(());
@@ -64,7 +66,8 @@ impl Learner {
                     end = next.zxid;
                     rest.push(next);
                 }
-                // An Apache leader begins to forward proposals before it takes the snapshot, which may contain them.
+                // An Apache leader begins to forward proposals before it takes the snapshot, which
+                // may contain them.
                 Packet::Proposal(next) if next.zxid <= zxid => {}
                 other => later.push(other),
             }
@@ -106,9 +109,9 @@ impl Learner {
             ));
         };
         if cx.local.history.last() != to {
-            // The log could not be truncated to exactly this zxid, so connect again. If it was not truncated at all,
-            // ask for a snapshot: nothing may be deleted before the leader's copy is on disk. If it is shorter than
-            // asked for, tell the leader where it ends now.
+            // The log could not be truncated to exactly this zxid, so connect again. If it was not
+            // truncated at all, ask for a snapshot: nothing may be deleted before the leader's copy
+            // is on disk. If it is shorter than asked for, tell the leader where it ends now.
             self.ask_all = cx.local.history.last() > to;
             self.reconnect(cx);
             return Ok(());
@@ -192,15 +195,16 @@ impl Learner {
             self.leave_lagging_relay(cx);
             return Ok(());
         }
-        // If this server has another transaction there, or cannot tell, what remains may belong to another history.
-        // Nothing may be deleted before the leader's copy is on disk, so ask for a snapshot.
+        // If this server has another transaction there, or cannot tell, what remains may belong to
+        // another history. Nothing may be deleted before the leader's copy is on disk, so ask for a
+        // snapshot.
         if cx.local.is_standby() || txn.is_some() && txn != cx.local.history.txn_at(to) {
             self.ask_all = true;
             self.reconnect(cx);
             return Ok(());
         }
-        // Truncate even without a log if the tree is ahead: a snapshot from an earlier leader may hold transactions
-        // that were never committed.
+        // Truncate even without a log if the tree is ahead: a snapshot from an earlier leader may
+        // hold transactions that were never committed.
         let in_tree = cx.local.history.applied() > to;
         cx.local.history.truncate(to);
         if cx.local.keeps_disk || in_tree {
@@ -217,7 +221,8 @@ impl Learner {
         Ok(())
     }
 
-    /// Apache's observer masters take an observer that is ahead of them, and would make it drop committed transactions.
+    /// Apache's observer masters take an observer that is ahead of them, and would make it drop
+    /// committed transactions.
     fn leave_lagging_relay(&mut self, cx: &mut Context<'_>) {
         self.close(cx.effects);
         self.call_another(cx.now, cx.local);
@@ -256,8 +261,9 @@ impl Learner {
             let config = QuorumConfig::parse(&text).map_err(|e| {
                 Leave::Look(LeaveCause::Protocol, format!("NEWLEADER's config: {e}"))
             })?;
-            // Apache's leaders send the last configuration that they have proposed. If it is not committed yet, it
-            // counts only from its commit on. Then it is a transaction of this epoch.
+            // Apache's leaders send the last configuration that they have proposed. If it is not
+            // committed yet, it counts only from its commit on. Then it is a transaction of this
+            // epoch.
             let version = config.version;
             let is_transaction = version.epoch() == epoch && version.counter() != 0;
             if !is_transaction || version <= self.committed {

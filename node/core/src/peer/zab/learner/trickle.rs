@@ -1,15 +1,17 @@
 //! Gives up a leader whose bytes only trickle in, if the other voters are much faster.
 //!
-//! Bytes that arrive count as life. So suppose the network card of leader 3 drops to 100 kbit/s: it would lead for ever, and commit
-//! next to nothing. But a large write on links that are slow for all looks the same from here, and an election would only lose it.
-//! So a follower whose lease is older than `syncLimit` finds out, by probes over its election connections.
+//! Bytes that arrive count as life. So suppose the network card of leader 3 drops to 100 kbit/s: it
+//! would lead for ever, and commit next to nothing. But a large write on links that are slow for
+//! all looks the same from here, and an election would only lose it. So a follower whose lease is
+//! older than `syncLimit` finds out, by probes over its election connections.
 //!
 //! ```text
 //!   the lease is fresh ──► it is late ──syncLimit──► probes ──a quorum is much faster than the leader──► leave
 //!                              ▲──────────otherwise─────┘
 //! ```
 //!
-//! Apache's servers and releases up to 0.4.0 answer no probe. If the quorum needs one of them, the leader stays.
+//! Apache's servers and releases up to 0.4.0 answer no probe. If the quorum needs one of them, the
+//! leader stays.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,10 +24,12 @@ use crate::proto::election::{Notification, PeerState};
 use crate::proto::feature_level::Extension;
 use crate::zxid::{ServerId, Time};
 
-/// The probes that a voter must answer, one after the other. Together they are more than a traffic shaper lets through at once.
+/// The probes that a voter must answer, one after the other. Together they are more than a traffic
+/// shaper lets through at once.
 const PROBES: u64 = 16;
 
-/// How much faster than the leader's link the others must be, for each learner that shares that link.
+/// How much faster than the leader's link the others must be, for each learner that shares that
+/// link.
 const FASTER: u64 = 4;
 
 /// The state of one connection; see the module.
@@ -33,10 +37,11 @@ const FASTER: u64 = 4;
 pub(super) struct Trickle {
     /// The bytes of the requests that were forwarded since the last entry of `traffic`.
     forwarded: usize,
-    /// The bytes in both directions since a little before the lease began. Requests count as soon as they are queued, so the leader
-    /// never looks slower than it is.
+    /// The bytes in both directions since a little before the lease began. Requests count as soon
+    /// as they are queued, so the leader never looks slower than it is.
     traffic: VecDeque<(Time, usize)>,
-    /// Set while the lease is older than half of `syncLimit`: the earliest time for the next probes.
+    /// Set while the lease is older than half of `syncLimit`: the earliest time for the next
+    /// probes.
     probes_at: Option<Time>,
     probes: Option<Probes>,
 }
@@ -51,7 +56,8 @@ struct Probes {
 }
 
 impl Trickle {
-    /// This process was suspended for `ms`. That has made its lease old, and is not the leader's fault.
+    /// This process was suspended for `ms`. That has made its lease old, and is not the leader's
+    /// fault.
     pub(super) fn extend_deadlines(&mut self, ms: u64) {
         for (at, _) in &mut self.traffic {
             *at = at.after(ms);
@@ -151,7 +157,8 @@ impl Learner {
         }
     }
 
-    /// Leaves a slow leader that has stepped down. The end of its connection waits behind all that it has sent.
+    /// Leaves a slow leader that has stepped down. The end of its connection waits behind all that
+    /// it has sent.
     pub(crate) fn leave_if_deposed(
         &self,
         cx: &Context<'_>,
@@ -175,7 +182,8 @@ impl Learner {
         }
     }
 
-    /// The other followers come to the same result a moment later. Until then, this server must not give the leader its quorum back.
+    /// The other followers come to the same result a moment later. Until then, this server must not
+    /// give the leader its quorum back.
     fn give_up(&self, now: Time, local: &mut Local) -> Leave {
         let (leader, until) = (self.leader, now.after(local.timing.sync_ms()));
         local.refused = Some((leader, until));

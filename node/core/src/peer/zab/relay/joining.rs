@@ -1,4 +1,5 @@
-//! An observer joins a relay. The steps are those of an established leader, but a follower may be behind its observer.
+//! An observer joins a relay. The steps are those of an established leader, but a follower may be
+//! behind its observer.
 
 use super::{Observer, Relay, Sessions, Turns};
 use crate::peer::cause::DropCause;
@@ -98,7 +99,8 @@ impl Relay {
         );
     }
 
-    /// Sends the history to the observers that wait for it, as far as the queue for snapshots allows.
+    /// Sends the history to the observers that wait for it, as far as the queue for snapshots
+    /// allows.
     pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
         let learners = || self.observers.iter().map(|(link, it)| (*link, &it.learner));
         let waits = |(link, it)| Some((link, awaits_history(it, cx.local)?));
@@ -126,13 +128,14 @@ impl Relay {
     }
 }
 
-/// The end of an observer's history, if it waits for the rest. One that has more of this epoch waits until the follower has caught
-/// up. Otherwise it would have to drop committed transactions.
+/// The end of an observer's history, if it waits for the rest. One that has more of this epoch
+/// waits until the follower has caught up. Otherwise it would have to drop committed transactions.
 pub(super) fn awaits_history(learner: &LearnerLink, local: &Local) -> Option<Zxid> {
     let LearnerState::AwaitingEpochQuorum { last_zxid, .. } = learner.state else {
         return None;
     };
-    // This server may have reached that zxid only while the observer waited, and with another transaction.
+    // This server may have reached that zxid only while the observer waited, and with another
+    // transaction.
     let shared = match ends_differently(last_zxid, learner.last_txn, &local.history) {
         true => NO_HISTORY,
         false => last_zxid,
@@ -140,7 +143,8 @@ pub(super) fn awaits_history(learner: &LearnerLink, local: &Local) -> Option<Zxi
     (last_zxid <= local.history.applied().max(local.current_epoch.start())).then_some(shared)
 }
 
-/// True if an observer can learn from this server. A voter needs the leader, and one that knows more needs another server.
+/// True if an observer can learn from this server. A voter needs the leader, and one that knows
+/// more needs another server.
 fn admits(cx: &mut Context<'_>, accepted: Epoch, info: &LearnerInfo) -> bool {
     can_be_master(cx.local)
         && info.id != cx.local.my_id
@@ -149,7 +153,8 @@ fn admits(cx: &mut Context<'_>, accepted: Epoch, info: &LearnerInfo) -> bool {
         && !cx.local.is_behind_list_of(info, cx.effects)
 }
 
-/// A master reads its log for an observer that falls behind, and must not spread a tree that differs from the leader's.
+/// A master reads its log for an observer that falls behind, and must not spread a tree that
+/// differs from the leader's.
 fn can_be_master(local: &Local) -> bool {
     local.configs.committed().member(local.my_id).is_some()
         && local.is_whole()

@@ -1,13 +1,15 @@
-//! An observer master: a follower that serves observers, so that the leader need not (docs/reference/protocol.md §4.10). An observer
-//! that learns from the leader itself can do the same, and counts as a follower here.
+//! An observer master: a follower that serves observers, so that the leader need not
+//! (docs/reference/protocol.md §4.10). An observer that learns from the leader itself can do the
+//! same, and counts as a follower here.
 //!
 //! ```text
 //!   leader ──PROPOSAL, COMMIT, PING──► follower ──INFORM, PING──► observers
 //!          ◄──requests, sessions─────  (relay)  ◄──requests, sessions──
 //! ```
 //!
-//! The leader takes the observers' clients for the follower's own. A relay lives as long as its follower serves under one leader.
-//! It has no timer: it pings when the leader does, so observers notice a silent leader as soon as the follower does.
+//! The leader takes the observers' clients for the follower's own. A relay lives as long as its
+//! follower serves under one leader. It has no timer: it pings when the leader does, so observers
+//! notice a silent leader as soon as the follower does.
 
 mod joining;
 mod requests;
@@ -104,8 +106,9 @@ impl Relay {
         effects.extend(links.map(Effect::CloseLink));
     }
 
-    /// Extends the deadline of an observer that has been sent the history, or is in the queue for it. One that is ahead of the whole
-    /// ensemble would wait for that forever, and answer pings. Once it is dropped, it asks the leader.
+    /// Extends the deadline of an observer that has been sent the history, or is in the queue for
+    /// it. One that is ahead of the whole ensemble would wait for that forever, and answer pings.
+    /// Once it is dropped, it asks the leader.
     pub(crate) fn sign_of_life(&mut self, now: Time, local: &Local, link: LinkId) {
         if let Some(Observer { learner, .. }) = self.observers.get_mut(&link)
             && (learner.forwarding() || joining::awaits_history(learner, local).is_some())

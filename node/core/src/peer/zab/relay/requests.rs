@@ -1,4 +1,5 @@
-//! The requests that share the follower's connection to the leader, and the way back for their answers.
+//! The requests that share the follower's connection to the leader, and the way back for their
+//! answers.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,13 +25,15 @@ pub(super) struct Requests {
     syncs: VecDeque<Requester>,
     /// The revalidations in flight. The leader answers those of one session in order.
     revalidations: VecDeque<(SessionId, Requester)>,
-    /// The server of each session's last handshake. If a client moves from observer 4 to observer 5, the leader cannot tell late
-    /// writes of its old connection from those of the new one. So the relay drops them.
+    /// The server of each session's last handshake. If a client moves from observer 4 to observer
+    /// 5, the leader cannot tell late writes of its old connection from those of the new one. So
+    /// the relay drops them.
     owners: BTreeMap<SessionId, Requester>,
 }
 
 impl Requests {
-    /// Notes a message on its way to the leader. Returns false for a write of a connection that its client has left.
+    /// Notes a message on its way to the leader. Returns false for a write of a connection that its
+    /// client has left.
     fn note(&mut self, requester: Requester, forward: &Forward) -> bool {
         match forward {
             Forward::Revalidate(wanted) => {
@@ -97,7 +100,8 @@ impl Relay {
         self.forward((Requester::Observer(link), sees_moves), forward, effects);
     }
 
-    /// Only a server that `sees_moves` closes the old connection by itself. Any other would wait for a dropped write forever.
+    /// Only a server that `sees_moves` closes the old connection by itself. Any other would wait
+    /// for a dropped write forever.
     fn forward(
         &mut self,
         (requester, sees_moves): (Requester, bool),
@@ -119,7 +123,8 @@ impl Relay {
         }
     }
 
-    /// Passes a packet from the leader to the observer whose question it answers. Returns false if it is for the follower.
+    /// Passes a packet from the leader to the observer whose question it answers. Returns false if
+    /// it is for the follower.
     pub(crate) fn takes_answer(&mut self, packet: &Packet, effects: &mut Effects) -> bool {
         let Some(Requester::Observer(link)) = self.requests.requester_of(packet) else {
             return false;
@@ -138,8 +143,9 @@ impl Relay {
         true
     }
 
-    /// Notes packets that the follower takes in one step, while there are no observers. A session whose end is proposed can write
-    /// no more, so its owner need not wait for the commit to be forgotten.
+    /// Notes packets that the follower takes in one step, while there are no observers. A session
+    /// whose end is proposed can write no more, so its owner need not wait for the commit to be
+    /// forgotten.
     pub(crate) fn note_batch(&mut self, packets: &[Packet]) {
         for packet in packets {
             if let Packet::Proposal(it) | Packet::Inform(it) = packet
@@ -184,8 +190,9 @@ impl Relay {
     }
 }
 
-/// The requests of one of Apache's observers, which must be answered in order. Our leader keeps only the order of one session's
-/// writes, and that of syncs. So only requests of one such kind are in flight together.
+/// The requests of one of Apache's observers, which must be answered in order. Our leader keeps
+/// only the order of one session's writes, and that of syncs. So only requests of one such kind are
+/// in flight together.
 #[derive(Debug, Default)]
 pub(super) struct Turns {
     in_flight: VecDeque<Turn>,

@@ -1,7 +1,9 @@
-//! Keeps the sessions of an observer's clients alive: see "Behind an observer master" in docs/internals/guarantees.md.
+//! Keeps the sessions of an observer's clients alive: see "Behind an observer master" in
+//! docs/internals/guarantees.md.
 //!
-//! A leader waits for a silent learner before it ends the sessions of that learner's clients. But it cannot see that an observer
-//! behind a relay is silent. So the relay names a session in its reports until the observer has shown that the client is gone.
+//! A leader waits for a silent learner before it ends the sessions of that learner's clients. But
+//! it cannot see that an observer behind a relay is silent. So the relay names a session in its
+//! reports until the observer has shown that the client is gone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,8 +25,9 @@ pub(super) struct Sessions {
 }
 
 impl Sessions {
-    /// The argument for [`ping`](crate::peer::zab::learner_link::LearnerLink::ping) with which the observer's lease begins no later
-    /// than the follower's. It gets none before the leader has confirmed a report that holds its first one.
+    /// The argument for [`ping`](crate::peer::zab::learner_link::LearnerLink::ping) with which the
+    /// observer's lease begins no later than the follower's. It gets none before the leader has
+    /// confirmed a report that holds its first one.
     pub(super) fn followed_at(&self, local: &Local) -> Time {
         let (lease, beat_ms) = (local.leader_heard_at, local.timing.beat_ms());
         match self.first_report {
@@ -33,7 +36,8 @@ impl Sessions {
         }
     }
 
-    /// Gives the clients of a lost observer their full timeouts to find another server. The leader allows none more than that.
+    /// Gives the clients of a lost observer their full timeouts to find another server. The leader
+    /// allows none more than that.
     pub(super) fn abandon(self) -> impl Iterator<Item = SessionTimeout> {
         self.due.into_keys().map(|session| SessionTimeout {
             session,
@@ -69,7 +73,8 @@ impl Relay {
         }
         let timing = &cx.local.timing;
         observer.learner.answered_ping(cx.now, timing);
-        // A learner collects the clients that it has heard at least every half tick, with its next ping.
+        // A learner collects the clients that it has heard at least every half tick, with its next
+        // ping.
         let uncollected_ms = timing.tick_ms / 2 + timing.beat_ms();
         observer.sessions.forget_before(Time(
             observer.learner.asked_at.0.saturating_sub(uncollected_ms),
@@ -88,8 +93,8 @@ impl Relay {
         }
     }
 
-    /// Adds the observers' sessions to the follower's answer to a ping. The least extension is enough for one that is overdue: the
-    /// leader then waits for the next report.
+    /// Adds the observers' sessions to the follower's answer to a ping. The least extension is
+    /// enough for one that is overdue: the leader then waits for the next report.
     pub(crate) fn add_to_report(&mut self, now: Time, report: &mut Vec<SessionTimeout>) {
         report.append(&mut self.heard);
         for observer in self.observers.values() {

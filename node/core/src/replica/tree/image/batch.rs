@@ -1,4 +1,5 @@
-//! The work on a snapshot's nodes that needs no tree: to decode, copy and hash them. Batches do not depend on each other.
+//! The work on a snapshot's nodes that needs no tree: to decode, copy and hash them. Batches do not
+//! depend on each other.
 
 use std::ops::Range;
 
@@ -33,7 +34,8 @@ pub(super) struct Run {
     pub(super) count: usize,
 }
 
-/// A node with all that is needed to place it. Its payload is in the cache of another core, so nobody looks into that.
+/// A node with all that is needed to place it. Its payload is in the cache of another core, so
+/// nobody looks into that.
 #[derive(Debug)]
 pub(super) struct DecodedNode {
     pub(super) name_hash: NameHash,

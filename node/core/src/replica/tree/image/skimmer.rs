@@ -1,4 +1,5 @@
-//! Finds the end of a snapshot's body without building its tree. A leader does not say how long the body is.
+//! Finds the end of a snapshot's body without building its tree. A leader does not say how long the
+//! body is.
 
 use super::{Cursor, ImageError, Progress, RECORD_MAX, Section};
 use crate::jute::DecodeError;

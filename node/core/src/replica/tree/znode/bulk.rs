@@ -1,4 +1,5 @@
-//! Adds the nodes of a snapshot. They are linked at once, but reach the index through a [`Backlog`].
+//! Adds the nodes of a snapshot. They are linked at once, but reach the index through a
+//! [`Backlog`].
 
 use super::{AclId, NodeId, Payload, Slab, StatPersisted, Znode, Znodes};
 use crate::hash::NameHash;
@@ -9,7 +10,8 @@ use crate::replica::index::backlog::Backlog;
 pub(in crate::replica::tree) struct Bulk(Backlog<NodeId>);
 
 impl Bulk {
-    /// Adds a child. Its name may be taken: see [`finish`](Self::finish). The caller must [`count`](Self::count) it.
+    /// Adds a child. Its name may be taken: see [`finish`](Self::finish). The caller must
+    /// [`count`](Self::count) it.
     #[inline]
     pub(in crate::replica::tree) fn insert(
         &mut self,
@@ -56,8 +58,8 @@ impl Bulk {
         })
     }
 
-    /// Completes the index. Returns the first and a later node of each repeated path. The later one has no children, and the
-    /// caller must [`unlink`](Znodes::unlink) it.
+    /// Completes the index. Returns the first and a later node of each repeated path. The later one
+    /// has no children, and the caller must [`unlink`](Znodes::unlink) it.
     pub(in crate::replica::tree) fn finish(self, nodes: &mut Znodes) -> Vec<(NodeId, NodeId)> {
         self.0.finish(&mut nodes.index, is_same(&nodes.slots))
     }

@@ -1,5 +1,6 @@
-//! Takes back the memory of deleted nodes: closes the [holes](crate::replica::tree::holes) between payloads, and moves nodes out of
-//! chunks with many vacant slots. Otherwise members with one tree would differ in size by what each has seen deleted.
+//! Takes back the memory of deleted nodes: closes the [holes](crate::replica::tree::holes) between
+//! payloads, and moves nodes out of chunks with many vacant slots. Otherwise members with one tree
+//! would differ in size by what each has seen deleted.
 
 use super::{HAS_EXTRA, NODE_BYTES, NodeId, Payload, Znode, Znodes};
 use crate::replica::tree::holes::{SHARES_PAGES, WORK_BYTES};
@@ -45,7 +46,8 @@ impl Znodes {
             }
         }
         self.holes.closed_up_to(slot, self.end());
-        // Only a compaction that could move nodes, and has moved none, shows that another would be in vain.
+        // Only a compaction that could move nodes, and has moved none, shows that another would be
+        // in vain.
         self.settled_bytes = match may_move && moves.is_empty() {
             true => self.settled_bytes.min(self.vacant_slot_bytes()),
             false => 0,
@@ -96,8 +98,9 @@ impl Znodes {
         self.index.insert(name.below(new.0.0), new.1);
     }
 
-    /// The memory of slots that are vacant beside used ones, and of their places in the index. A vacant second slot may have been an
-    /// owner's, whose entry in a list has left a hole of `listed` bytes.
+    /// The memory of slots that are vacant beside used ones, and of their places in the index. A
+    /// vacant second slot may have been an owner's, whose entry in a list has left a hole of
+    /// `listed` bytes.
     pub(in crate::replica::tree) fn vacant_bytes(&self, listed: usize) -> usize {
         self.slots.vacant_bytes(0) + self.extras.vacant_bytes(listed) + self.index.vacant_bytes()
     }
@@ -107,7 +110,8 @@ impl Znodes {
     }
 }
 
-/// Each child must be indexed again. A parent with more keeps its chunk, which is less than these children take.
+/// Each child must be indexed again. A parent with more keeps its chunk, which is less than these
+/// children take.
 const CHILDREN_MAX: usize = 1000;
 
 /// A move takes about as long as copying this much.

@@ -1,7 +1,8 @@
 //! Lists of children and data that stay readable as they were, while the tree changes.
 //!
-//! Nothing is copied in advance. A change saves the link or the payload that it destroys, and only the first one for each slot
-//! counts. New children are linked in front, so a walk from the former first child never meets them.
+//! Nothing is copied in advance. A change saves the link or the payload that it destroys, and only
+//! the first one for each slot counts. New children are linked in front, so a walk from the former
+//! first child never meets them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,8 @@
 //! Znodes in packed form, and the links between them.
 //!
-//! Most znodes never have a child, an owner or a second ACL. Such a znode takes one slot, and one allocation for name
-//! and data; the rest of its stat is implied. The others have a second slot, [`Extra`].
+//! Most znodes never have a child, an owner or a second ACL. Such a znode takes one slot, and one
+//! allocation for name and data; the rest of its stat is implied. The others have a second slot,
+//! [`Extra`].
 
 pub(super) mod bulk;
 mod compaction;
@@ -120,7 +121,8 @@ struct Extra {
     mtime_high: i16,
     first_child: NodeId,
     num_children: u32,
-    /// The nodes below it, and their bytes of data. Counting millions when a client asks would block the server.
+    /// The nodes below it, and their bytes of data. Counting millions when a client asks would
+    /// block the server.
     nodes_below: i32,
     bytes_below: i64,
     cversion: i32,
@@ -343,7 +345,8 @@ impl Znodes {
         })
     }
 
-    /// The node at a path. Both `/` and the empty path name the root; a malformed path names no node.
+    /// The node at a path. Both `/` and the empty path name the root; a malformed path names no
+    /// node.
     pub(super) fn find(&self, path: &[u8]) -> Option<NodeId> {
         let Some((b'/', mut rest)) = path.split_first() else {
             return path.is_empty().then_some(NodeId::ROOT);
@@ -478,7 +481,8 @@ impl Znodes {
         }
     }
 
-    /// The stat as clients see it. `owner` maps the owner field to the session of an ephemeral node, or to 0.
+    /// The stat as clients see it. `owner` maps the owner field to the session of an ephemeral
+    /// node, or to 0.
     pub(super) fn client_stat(&self, id: NodeId, owner: impl FnOnce(i64) -> i64) -> Stat {
         let (node, extra) = (self.node(id), self.extra(id));
         let num_children = extra.num_children as i32;

@@ -2,8 +2,8 @@
 
 use crate::budget;
 
-/// Name and data in one allocation, after a header of one to five bytes that holds the length of the name and a flag
-/// for null data.
+/// Name and data in one allocation, after a header of one to five bytes that holds the length of
+/// the name and a flag for null data.
 #[derive(Debug)]
 pub(in crate::replica::tree) struct Payload(pub(super) Box<[u8]>);
 

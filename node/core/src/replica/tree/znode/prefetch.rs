@@ -1,7 +1,8 @@
 //! Brings nodes into the processor's cache before they are used.
 //!
-//! A lookup in a large tree waits for memory three times for each name: index, slot, payload. Here many lookups take each step
-//! together, in a short loop of independent loads, so that their waits overlap. No names are compared: a wrong node does no harm.
+//! A lookup in a large tree waits for memory three times for each name: index, slot, payload. Here
+//! many lookups take each step together, in a short loop of independent loads, so that their waits
+//! overlap. No names are compared: a wrong node does no harm.
 
 use std::hint::black_box;
 

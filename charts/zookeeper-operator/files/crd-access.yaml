@@ -39,7 +39,9 @@ spec:
         description: Auto-generated derived type for ZooKeeperAccessSpec via `CustomResource`
         properties:
           spec:
-            description: 'An application''s place in an ensemble: the subtree `/NAMESPACE/NAME`, an identity, a quota, and a Secret to connect with.'
+            description: |-
+              An application's place in an ensemble: the subtree `/NAMESPACE/NAME`, an identity, a quota, and
+              a Secret to connect with.
             properties:
               ensemble:
                 description: The ensemble. Its `spec.access` must allow this namespace.

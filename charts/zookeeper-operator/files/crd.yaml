@@ -62,8 +62,8 @@ spec:
             properties:
               access:
                 description: |-
-                  Let applications ask for a subtree with a `ZooKeeperAccess`. Adding this restarts the members one by one. So does removing
-                  it, after which only ACLs protect the subtrees.
+                  Let applications ask for a subtree with a `ZooKeeperAccess`. Adding this restarts the
+                  members one by one. So does removing it, after which only ACLs protect the subtrees.
                 nullable: true
                 properties:
                   maxQuota:
@@ -83,7 +83,9 @@ spec:
                         type: integer
                     type: object
                   namespaces:
-                    description: Namespaces that may ask, besides the ensemble's own; `*` stands for all. Removing one locks its applications out.
+                    description: |-
+                      Namespaces that may ask, besides the ensemble's own; `*` stands for all. Removing one locks
+                      its applications out.
                     items:
                       maxLength: 63
                       type: string
@@ -98,21 +100,29 @@ spec:
                     type: string
                 type: object
               aliases:
-                description: Other Services and host names that lead to the members, such as those of the servers that they replace.
+                description: |-
+                  Other Services and host names that lead to the members, such as those of the servers that
+                  they replace.
                 items:
                   description: Another Service of this namespace that leads to the members.
                   properties:
                     advertise:
-                      description: List the voters under these host names in `/zookeeper/config`. Solr expects that, and Curator moves to them.
+                      description: |-
+                        List the voters under these host names in `/zookeeper/config`. Solr expects that, and
+                        Curator moves to them.
                       type: boolean
                     hosts:
-                      description: 'For a headless Service: with `zk`, the host names `zk-0`, `zk-1` and so on each lead to a voter.'
+                      description: |-
+                        For a headless Service: with `zk`, the host names `zk-0`, `zk-1` and so on each lead to a
+                        voter.
                       maxLength: 61
                       minLength: 1
                       nullable: true
                       type: string
                     service:
-                      description: Name of the Service. If it exists, the members are added to its endpoints. Otherwise the operator creates it.
+                      description: |-
+                        Name of the Service. If it exists, the members are added to its endpoints. Otherwise the
+                        operator creates it.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -129,15 +139,21 @@ spec:
                 additionalProperties:
                   maxLength: 4096
                   type: string
-                description: Annotations of all objects that the operator makes, also of the claims. A change restarts no member. Narrower fields win.
+                description: |-
+                  Annotations of all objects that the operator makes, also of the claims. A change restarts no
+                  member. Narrower fields win.
                 maxProperties: 100
                 type: object
               backup:
-                description: Copy every committed transaction to a bucket or a volume. Adding or removing this restarts the members one by one.
+                description: |-
+                  Copy every committed transaction to a bucket or a volume. Adding or removing this restarts
+                  the members one by one.
                 nullable: true
                 properties:
                   abandonHistory:
-                    description: Let an ensemble with other data, or none, follow the history with this number. See `status.backup.history`.
+                    description: |-
+                      Let an ensemble with other data, or none, follow the history with this number. See
+                      `status.backup.history`.
                     format: int32
                     maximum: 999999.0
                     minimum: 1.0
@@ -173,8 +189,8 @@ spec:
                     type: object
                   envFrom:
                     description: |-
-                      Name of a Secret with the bucket's keys as environment variables. A change takes effect within a minute. `local` passes on its own
-                      environment in place of this, `region` and `ca`.
+                      Name of a Secret with the bucket's keys as environment variables. A change takes effect
+                      within a minute. `local` passes on its own environment in place of this, `region` and `ca`.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -195,17 +211,23 @@ spec:
                     additionalProperties:
                       maxLength: 4096
                       type: string
-                    description: 'Additional labels of the pods that use the bucket, such as `azure.workload.identity/use: "true"`.'
+                    description: |-
+                      Additional labels of the pods that use the bucket, such as
+                      `azure.workload.identity/use: "true"`.
                     maxProperties: 100
                     type: object
                   region:
-                    description: The region of an S3 bucket. It wins over `envFrom`, and over the cluster's own region that EKS sets.
+                    description: |-
+                      The region of an S3 bucket. It wins over `envFrom`, and over the cluster's own region that
+                      EKS sets.
                     maxLength: 64
                     nullable: true
                     pattern: ^[-_a-zA-Z0-9]+$
                     type: string
                   resources:
-                    description: CPU and memory of the shipper, and of a restore if the voters name none. A proof takes the memory of one member.
+                    description: |-
+                      CPU and memory of the shipper, and of a restore if the voters name none. A proof takes the
+                      memory of one member.
                     properties:
                       claims:
                         items:
@@ -228,19 +250,25 @@ spec:
                         type: object
                     type: object
                   serviceAccountName:
-                    description: The service account that has access to the bucket. It must be called `NAME-backup`, unless the operator allows any pod overrides.
+                    description: |-
+                      The service account that has access to the bucket. It must be called `NAME-backup`, unless
+                      the operator allows any pod overrides.
                     maxLength: 253
                     minLength: 1
                     nullable: true
                     type: string
                   url:
-                    description: 'The bucket: `s3://BUCKET/PATH`, `gs://…` or `az://…`; with `local` also a folder. The backup is at `URL/NAMESPACE/NAME`.'
+                    description: |-
+                      The bucket: `s3://BUCKET/PATH`, `gs://…` or `az://…`; with `local` also a folder. The backup
+                      is at `URL/NAMESPACE/NAME`.
                     maxLength: 1024
                     minLength: 1
                     nullable: true
                     type: string
                   volume:
-                    description: A volume in place of a bucket. Its claim `backup-NAME` outlives the ensemble. With `local` it is `DIR/backup`.
+                    description: |-
+                      A volume in place of a bucket. Its claim `backup-NAME` outlives the ensemble. With `local`
+                      it is `DIR/backup`.
                     nullable: true
                     properties:
                       size:
@@ -264,32 +292,42 @@ spec:
                 additionalProperties:
                   x-kubernetes-preserve-unknown-fields: true
                 description: |-
-                  Settings of `zoo.cfg` for every member, for example `tickTime: 2000`. Keys that the operator manages are
-                  refused. A change restarts the members one at a time, except for `logLevel`.
+                  Settings of `zoo.cfg` for every member, for example `tickTime: 2000`. Keys that the operator
+                  manages are refused. A change restarts the members one at a time, except for `logLevel`.
                 maxProperties: 200
                 type: object
               follow:
-                description: 'Be a site or a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.'
+                description: |-
+                  Be a site or a standby of an ensemble elsewhere: copy its data and serve clients, without
+                  voting. Only a new ensemble can begin this.
                 nullable: true
                 properties:
                   allowPromotion:
-                    description: 'With `secretName`: also run `spec.voters`, without a vote, so that the site can be promoted. Otherwise it has only observers.'
+                    description: |-
+                      With `secretName`: also run `spec.voters`, without a vote, so that the site can be promoted.
+                      Otherwise it has only observers.
                     type: boolean
                   firstId:
-                    description: 'With `servers`: the lowest server id for new members. Defaults to 51, 101 and so on, above the source''s. Two standbys must not share ids.'
+                    description: |-
+                      With `servers`: the lowest server id for new members. Defaults to 51, 101 and so on, above
+                      the source's. Two standbys must not share ids.
                     format: int32
                     maximum: 254.0
                     minimum: 1.0
                     nullable: true
                     type: integer
                   promoteAt:
-                    description: 'Become an ensemble of its own, for good: the stopped source''s last zxid in quotes, or `latest` to accept a loss. `zke promote` sets it.'
+                    description: |-
+                      Become an ensemble of its own, for good: the stopped source's last zxid in quotes, or
+                      `latest` to accept a loss. `zke promote` sets it.
                     maxLength: 18
                     nullable: true
                     pattern: ^(latest|0x[0-9a-f]+)$
                     type: string
                   secretName:
-                    description: The Secret that the source has made for this site, copied into this namespace. With `local`, a folder beside the manifest.
+                    description: |-
+                      The Secret that the source has made for this site, copied into this namespace. With `local`,
+                      a folder beside the manifest.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -298,7 +336,9 @@ spec:
                     additionalProperties:
                       maxLength: 4096
                       type: string
-                    description: 'In place of a Secret: all voters of the source by server id, each as `host:2888:3888`. Add `;PORT` if its client port is not 2181.'
+                    description: |-
+                      In place of a Secret: all voters of the source by server id, each as `host:2888:3888`. Add
+                      `;PORT` if its client port is not 2181.
                     maxProperties: 100
                     type: object
                 type: object
@@ -332,16 +372,22 @@ spec:
                 additionalProperties:
                   maxLength: 4096
                   type: string
-                description: Labels of all objects that the operator makes, also of the claims. A change restarts no member. Narrower fields win.
+                description: |-
+                  Labels of all objects that the operator makes, also of the claims. A change restarts no
+                  member. Narrower fields win.
                 maxProperties: 100
                 type: object
               moveLeaderOfEpoch:
-                description: Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect. A leader before 0.3.0 is restarted for that.
+                description: |-
+                  Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect.
+                  A leader before 0.3.0 is restarted for that.
                 format: int64
                 nullable: true
                 type: integer
               moveLeaderTo:
-                description: 'With `moveLeaderOfEpoch`: the server id of the next leader. By default the operator chooses a voter.'
+                description: |-
+                  With `moveLeaderOfEpoch`: the server id of the next leader. By default the operator chooses
+                  a voter.
                 format: int32
                 maximum: 254.0
                 minimum: 1.0
@@ -353,7 +399,9 @@ spec:
                 description: Restrictions on who may connect to the members.
                 properties:
                   clients:
-                    description: Peers that may connect to the client port. By default everyone may. Members and the operator always may.
+                    description: |-
+                      Peers that may connect to the client port. By default everyone may. Members and the operator
+                      always may.
                     items:
                       properties:
                         ipBlock:
@@ -418,10 +466,14 @@ spec:
                     type: array
                   enabled:
                     default: true
-                    description: 'Create a NetworkPolicy: only members may connect to each other, and clients only to the client port.'
+                    description: |-
+                      Create a NetworkPolicy: only members may connect to each other, and clients only to the
+                      client port.
                     type: boolean
                   extraIngress:
-                    description: Further ingress rules, for the port of a sidecar or the tunnel of a service mesh. A tunnel also reaches the server ports.
+                    description: |-
+                      Further ingress rules, for the port of a sidecar or the tunnel of a service mesh. A tunnel
+                      also reaches the server ports.
                     items:
                       properties:
                         from:
@@ -506,7 +558,9 @@ spec:
               observers:
                 default:
                   replicas: 0
-                description: The members that replicate without voting and serve reads. `kubectl scale` sets their number.
+                description: |-
+                  The members that replicate without voting and serve reads. `kubectl scale` sets their
+                  number.
                 properties:
                   config:
                     additionalProperties:
@@ -516,8 +570,9 @@ spec:
                     type: object
                   external:
                     description: |-
-                      Server ids of observers that run elsewhere and that you add with `reconfig`. The operator leaves them in the membership, and
-                      gives these ids to no new member. It removes any other server that it does not know.
+                      Server ids of observers that run elsewhere and that you add with `reconfig`. The operator
+                      leaves them in the membership, and gives these ids to no new member. It removes any other
+                      server that it does not know.
                     items:
                       format: int32
                       maximum: 254.0
@@ -938,8 +993,9 @@ spec:
                         type: object
                       overrides:
                         description: |-
-                          A pod template (`metadata` and `spec`) that is merged over the generated pod as `kubectl patch` does, with
-                          containers and volumes matched by name. The server's container is called `zookeeper`.
+                          A pod template (`metadata` and `spec`) that is merged over the generated pod as
+                          `kubectl patch` does, with containers and volumes matched by name. The server's container is
+                          called `zookeeper`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       priorityClassName:
@@ -953,7 +1009,9 @@ spec:
                         nullable: true
                         type: string
                       securityContext:
-                        description: 'Merged over the default: user and group 1000, not root, the runtime''s default seccomp profile.'
+                        description: |-
+                          Merged over the default: user and group 1000, not root, the runtime's default seccomp
+                          profile.
                         properties:
                           appArmorProfile:
                             properties:
@@ -1050,8 +1108,8 @@ spec:
                         type: array
                       topologySpread:
                         description: |-
-                          Replaces the default, by which the members of a role are spread over zones if possible. A constraint without
-                          `labelSelector` applies to the members of the role.
+                          Replaces the default, by which the members of a role are spread over zones if possible. A
+                          constraint without `labelSelector` applies to the members of the role.
                         items:
                           properties:
                             labelSelector:
@@ -1145,7 +1203,9 @@ spec:
                         maxProperties: 100
                         type: object
                       ephemeral:
-                        description: Use no volume, but an `emptyDir`. Voters can then lose all data; see `spec.storage.ephemeral`.
+                        description: |-
+                          Use no volume, but an `emptyDir`. Voters can then lose all data; see
+                          `spec.storage.ephemeral`.
                         nullable: true
                         type: boolean
                       log:
@@ -1206,8 +1266,9 @@ spec:
                     type: object
                   viaFollowers:
                     description: |-
-                      Let the followers serve the observers however few they are, on port 2191. Eight or more use them anyway. ZooKeeper calls this
-                      "observer masters". Changing it restarts the members one by one. It has no effect with `local`, whose members cannot share a port.
+                      Let the followers serve the observers however few they are, on port 2191. Eight or more use
+                      them anyway. ZooKeeper calls this "observer masters". Changing it restarts the members one
+                      by one. It has no effect with `local`, whose members cannot share a port.
                     type: boolean
                 type: object
               pod:
@@ -1623,8 +1684,9 @@ spec:
                     type: object
                   overrides:
                     description: |-
-                      A pod template (`metadata` and `spec`) that is merged over the generated pod as `kubectl patch` does, with
-                      containers and volumes matched by name. The server's container is called `zookeeper`.
+                      A pod template (`metadata` and `spec`) that is merged over the generated pod as
+                      `kubectl patch` does, with containers and volumes matched by name. The server's container is
+                      called `zookeeper`.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   priorityClassName:
@@ -1638,7 +1700,9 @@ spec:
                     nullable: true
                     type: string
                   securityContext:
-                    description: 'Merged over the default: user and group 1000, not root, the runtime''s default seccomp profile.'
+                    description: |-
+                      Merged over the default: user and group 1000, not root, the runtime's default seccomp
+                      profile.
                     properties:
                       appArmorProfile:
                         properties:
@@ -1735,8 +1799,8 @@ spec:
                     type: array
                   topologySpread:
                     description: |-
-                      Replaces the default, by which the members of a role are spread over zones if possible. A constraint without
-                      `labelSelector` applies to the members of the role.
+                      Replaces the default, by which the members of a role are spread over zones if possible. A
+                      constraint without `labelSelector` applies to the members of the role.
                     items:
                       properties:
                         labelSelector:
@@ -1795,15 +1859,21 @@ spec:
                 properties:
                   enabled:
                     default: true
-                    description: Create PodDisruptionBudgets that let one voter and one observer go at a time. A single voter gets none.
+                    description: |-
+                      Create PodDisruptionBudgets that let one voter and one observer go at a time. A single voter
+                      gets none.
                     type: boolean
                 type: object
               podMonitor:
-                description: Create a PodMonitor for this ensemble. The PodMonitor of the operator's chart then leaves it out.
+                description: |-
+                  Create a PodMonitor for this ensemble. The PodMonitor of the operator's chart then leaves it
+                  out.
                 nullable: true
                 properties:
                   intervalSeconds:
-                    description: Seconds between two scrapes. Defaults to the interval of Prometheus. The alert rules need at least one a minute.
+                    description: |-
+                      Seconds between two scrapes. Defaults to the interval of Prometheus. The alert rules need at
+                      least one a minute.
                     format: int32
                     maximum: 60.0
                     minimum: 1.0
@@ -1818,13 +1888,17 @@ spec:
                     type: object
                 type: object
               preferredLeaderZone:
-                description: The zone in which the leader should be. It is moved there without a restart, once the ensemble has been ready for a minute or more.
+                description: |-
+                  The zone in which the leader should be. It is moved there without a restart, once the
+                  ensemble has been ready for a minute or more.
                 maxLength: 63
                 minLength: 1
                 nullable: true
                 type: string
               rebalance:
-                description: Spread the clients evenly after scaling and rollouts; `{}` turns it on. Those that move reconnect, and keep their sessions.
+                description: |-
+                  Spread the clients evenly after scaling and rollouts; `{}` turns it on. Those that move
+                  reconnect, and keep their sessions.
                 nullable: true
                 properties:
                   keepOff:
@@ -1842,23 +1916,26 @@ spec:
                 properties:
                   adoptClaimsOf:
                     description: |-
-                      Take over volumes that were restored from a backup: the UID of the ensemble that they belonged to, as its status
-                      names it. Not needed for volumes that a deleted ensemble of the same name has left in place.
+                      Take over volumes that were restored from a backup: the UID of the ensemble that they
+                      belonged to, as its status names it. Not needed for volumes that a deleted ensemble of the
+                      same name has left in place.
                     maxLength: 64
                     nullable: true
                     type: string
                   afterNodeLost:
                     description: |-
-                      Replace a member whose node has not been ready for this long, for example `10m`. By default the operator only
-                      reports it. The member's volume may be on that node; its replacement copies all data from the others.
+                      Replace a member whose node has not been ready for this long, for example `10m`. By default
+                      the operator only reports it. The member's volume may be on that node; its replacement
+                      copies all data from the others.
                     maxLength: 8
                     nullable: true
                     pattern: ^[0-9]+(s|m|h)$
                     type: string
                   recoverFrom:
                     description: |-
-                      After `QuorumLost`: begin a new history from one of `status.copies`. Writes that it lacks are lost, and all sessions end. It
-                      counts once, and not at all if the ensemble has had a leader since it was set.
+                      After `QuorumLost`: begin a new history from one of `status.copies`. Writes that it lacks
+                      are lost, and all sessions end. It counts once, and not at all if the ensemble has had a
+                      leader since it was set.
                     nullable: true
                     properties:
                       member:
@@ -1878,13 +1955,15 @@ spec:
                     type: object
                   replaceDamaged:
                     default: true
-                    description: Replace a member whose volume is lost or damaged, provided that the others form a quorum without it.
+                    description: |-
+                      Replace a member whose volume is lost or damaged, provided that the others form a quorum
+                      without it.
                     type: boolean
                 type: object
               resources:
                 description: |-
-                  CPU and memory of each member. By default it requests 50m and 128Mi where there is room for that; `{}` requests nothing.
-                  A change resizes the pods in place if the cluster can do that.
+                  CPU and memory of each member. By default it requests 50m and 128Mi where there is room for
+                  that; `{}` requests nothing. A change resizes the pods in place if the cluster can do that.
                 properties:
                   claims:
                     items:
@@ -1912,7 +1991,9 @@ spec:
                 nullable: true
                 type: string
               restore:
-                description: Begin with the data of a backup; `{}` means the ensemble's own, if there is one. It has no effect on an ensemble that has volumes.
+                description: |-
+                  Begin with the data of a backup; `{}` means the ensemble's own, if there is one. It has no
+                  effect on an ensemble that has volumes.
                 nullable: true
                 properties:
                   ca:
@@ -1945,7 +2026,9 @@ spec:
                     nullable: true
                     type: string
                   history:
-                    description: The history of the ensemble's own backup to restore. Defaults to the newest, so that an `until` left from the last restore fails.
+                    description: |-
+                      The history of the ensemble's own backup to restore. Defaults to the newest, so that an
+                      `until` left from the last restore fails.
                     format: int32
                     maximum: 999999.0
                     minimum: 1.0
@@ -1965,20 +2048,24 @@ spec:
                     pattern: ^[-_a-zA-Z0-9]+$
                     type: string
                   serviceAccountName:
-                    description: The service account that has access to `url`. It has the default and the rule of `backup.serviceAccountName`.
+                    description: |-
+                      The service account that has access to `url`. It has the default and the rule of
+                      `backup.serviceAccountName`.
                     maxLength: 253
                     minLength: 1
                     nullable: true
                     type: string
                   until:
-                    description: 'The last point to restore: a past time with its zone, such as `2026-12-27T14:02:00Z`, or a zxid such as `"0x500001a2c"`. Defaults to the end.'
+                    description: |-
+                      The last point to restore: a past time with its zone, such as `2026-12-27T14:02:00Z`, or a
+                      zxid such as `"0x500001a2c"`. Defaults to the end.
                     maxLength: 64
                     nullable: true
                     type: string
                   url:
                     description: |-
-                      The backup to clone, with namespace and name: `s3://backups/zookeeper/prod/demo`. If the ensemble has a backup of its own,
-                      too, it waits for you to choose.
+                      The backup to clone, with namespace and name: `s3://backups/zookeeper/prod/demo`. If the
+                      ensemble has a backup of its own, too, it waits for you to choose.
                     maxLength: 1024
                     minLength: 1
                     nullable: true
@@ -1989,14 +2076,17 @@ spec:
                 nullable: true
                 properties:
                   kerberosPrincipal:
-                    description: Use Kerberos, with this principal for all members. The default image then has `-kerberos` at the end of its tag.
+                    description: |-
+                      Use Kerberos, with this principal for all members. The default image then has `-kerberos` at
+                      the end of its tag.
                     maxLength: 512
                     nullable: true
                     type: string
                   secretName:
                     description: |-
-                      A Secret with the label `zookeeper.ensemble.dev/ensemble: NAME`. Each key is a user, and its value the password. For
-                      Kerberos, the keys are `keytab` and `krb5.conf`. Members follow its changes.
+                      A Secret with the label `zookeeper.ensemble.dev/ensemble: NAME`. Each key is a user, and its
+                      value the password. For Kerberos, the keys are `keytab` and `krb5.conf`. Members follow its
+                      changes.
                     maxLength: 253
                     pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                     type: string
@@ -2008,9 +2098,10 @@ spec:
                 properties:
                   advertiseMembers:
                     description: |-
-                      List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
-                      Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a
-                      new ensemble lists none, and one that lists some lists all.
+                      List the members' client addresses in `/zookeeper/config`. Curator then uses them in place
+                      of the address that it was given. Defaults to false if there are `externalNames`, or if a
+                      Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a new ensemble lists
+                      none, and one that lists some lists all.
                     nullable: true
                     type: boolean
                   client:
@@ -2050,7 +2141,9 @@ spec:
                         maxItems: 64
                         type: array
                       nodePort:
-                        description: The port on every node, from the cluster's range (usually 30000 to 32767). By default Kubernetes chooses one.
+                        description: |-
+                          The port on every node, from the cluster's range (usually 30000 to 32767). By default
+                          Kubernetes chooses one.
                         format: int32
                         maximum: 65535.0
                         minimum: 1.0
@@ -2065,7 +2158,9 @@ spec:
                         type: string
                       type:
                         default: ClusterIP
-                        description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
+                        description: |-
+                          Reachability: only from the cluster, or also from outside through a port on every node or a
+                          load balancer.
                         enum:
                         - ClusterIP
                         - NodePort
@@ -2080,7 +2175,9 @@ spec:
                     - message: 'nodePort needs type: LoadBalancer or NodePort'
                       rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
                   externalNames:
-                    description: Host names and IP addresses under which clients outside the cluster reach the Services. The members' certificates get them.
+                    description: |-
+                      Host names and IP addresses under which clients outside the cluster reach the Services. The
+                      members' certificates get them.
                     items:
                       maxLength: 253
                       type: string
@@ -2125,7 +2222,9 @@ spec:
                         maxItems: 64
                         type: array
                       nodePort:
-                        description: The port on every node, from the cluster's range (usually 30000 to 32767). By default Kubernetes chooses one.
+                        description: |-
+                          The port on every node, from the cluster's range (usually 30000 to 32767). By default
+                          Kubernetes chooses one.
                         format: int32
                         maximum: 65535.0
                         minimum: 1.0
@@ -2140,7 +2239,9 @@ spec:
                         type: string
                       type:
                         default: ClusterIP
-                        description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
+                        description: |-
+                          Reachability: only from the cluster, or also from outside through a port on every node or a
+                          load balancer.
                         enum:
                         - ClusterIP
                         - NodePort
@@ -2155,7 +2256,9 @@ spec:
                     - message: 'nodePort needs type: LoadBalancer or NodePort'
                       rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
                   sites:
-                    description: '`NAME-sites`: the voters that are ready, on port 2889, for `spec.sites`. It takes only TLS, and only the keys of those sites.'
+                    description: |-
+                      `NAME-sites`: the voters that are ready, on port 2889, for `spec.sites`. It takes only TLS,
+                      and only the keys of those sites.
                     properties:
                       annotations:
                         additionalProperties:
@@ -2191,7 +2294,9 @@ spec:
                         maxItems: 64
                         type: array
                       nodePort:
-                        description: The port on every node, from the cluster's range (usually 30000 to 32767). By default Kubernetes chooses one.
+                        description: |-
+                          The port on every node, from the cluster's range (usually 30000 to 32767). By default
+                          Kubernetes chooses one.
                         format: int32
                         maximum: 65535.0
                         minimum: 1.0
@@ -2206,7 +2311,9 @@ spec:
                         type: string
                       type:
                         default: ClusterIP
-                        description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
+                        description: |-
+                          Reachability: only from the cluster, or also from outside through a port on every node or a
+                          load balancer.
                         enum:
                         - ClusterIP
                         - NodePort
@@ -2222,20 +2329,25 @@ spec:
                       rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
                 type: object
               sites:
-                description: Observers in other clusters. Each site gets a Secret to copy there. Adding or removing one restarts no member.
+                description: |-
+                  Observers in other clusters. Each site gets a Secret to copy there. Adding or removing one
+                  restarts no member.
                 items:
                   description: A group of observers in another cluster.
                   properties:
                     address:
                       description: |-
-                        `HOST:PORT` under which the site reaches `services.sites`, or several with commas. Defaults to the address of that
-                        Service's load balancer, or to its name. A `NodePort` needs this field.
+                        `HOST:PORT` under which the site reaches `services.sites`, or several with commas. Defaults
+                        to the address of that Service's load balancer, or to its name. A `NodePort` needs this
+                        field.
                       maxLength: 1024
                       minLength: 1
                       nullable: true
                       type: string
                     keyRenewedAt:
-                      description: Change this value to revoke the site's Secret, and to get a new one; the current time is a good value.
+                      description: |-
+                        Change this value to revoke the site's Secret, and to get a new one; the current time is a
+                        good value.
                       maxLength: 64
                       nullable: true
                       type: string
@@ -2243,7 +2355,7 @@ spec:
                       default: 20
                       description: The most members that the site may have. So many server ids are reserved for it.
                       format: int32
-                      maximum: 200.0
+                      maximum: 254.0
                       minimum: 1.0
                       type: integer
                     name:
@@ -2272,21 +2384,28 @@ spec:
                     type: object
                   ephemeral:
                     description: |-
-                      Use no volume, but an `emptyDir`: a member loses its data with its pod, and gets it back from the others. If most voters lose
-                      their pods at once, the ensemble stops. If all do, or the only one restarts, ALL DATA IS LOST. The other fields here have no effect then.
+                      Use no volume, but an `emptyDir`: a member loses its data with its pod, and gets it back
+                      from the others. If most voters lose their pods at once, the ensemble stops. If all do, or
+                      the only one restarts, ALL DATA IS LOST. The other fields here have no effect then.
                     type: boolean
                   log:
-                    description: A separate volume for the transaction log, so that writing snapshots does not slow it down. Adding or removing it replaces the members one at a time.
+                    description: |-
+                      A separate volume for the transaction log, so that writing snapshots does not slow it down.
+                      Adding or removing it replaces the members one at a time.
                     nullable: true
                     properties:
                       size:
                         default: 10Gi
-                        description: Size of the volume. A larger size expands it. A size below its capacity replaces the members one at a time.
+                        description: |-
+                          Size of the volume. A larger size expands it. A size below its capacity replaces the members
+                          one at a time.
                         maxLength: 24
                         pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                         type: string
                       storageClass:
-                        description: Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
+                        description: |-
+                          Storage class. Defaults to the cluster's default class. A change replaces the members one at
+                          a time.
                         maxLength: 253
                         nullable: true
                         type: string
@@ -2301,12 +2420,16 @@ spec:
                     type: object
                   size:
                     default: 10Gi
-                    description: Size of the volume. A larger size expands it. A size below its capacity replaces the members one at a time.
+                    description: |-
+                      Size of the volume. A larger size expands it. A size below its capacity replaces the members
+                      one at a time.
                     maxLength: 24
                     pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                     type: string
                   storageClass:
-                    description: Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
+                    description: |-
+                      Storage class. Defaults to the cluster's default class. A change replaces the members one at
+                      a time.
                     maxLength: 253
                     nullable: true
                     type: string
@@ -2342,18 +2465,22 @@ spec:
                 properties:
                   dnsWait:
                     description: |-
-                      How long DNS, clients and servers together may remember an address. After a name has moved, no server stops for this
-                      long. By default `90s`.
+                      How long DNS, clients and servers together may remember an address. After a name has moved,
+                      no server stops for this long. By default `90s`.
                     maxLength: 8
                     nullable: true
                     pattern: ^[0-9]+(s|m|h)$
                     type: string
                   finish:
                     default: false
-                    description: Once all seats are taken, make this an ordinary ensemble. After that no seat can be given back.
+                    description: |-
+                      Once all seats are taken, make this an ordinary ensemble. After that no seat can be given
+                      back.
                     type: boolean
                   seats:
-                    description: How many of its servers to replace. Raise it to go on, lower it to go back. By default none, or all with `finish`.
+                    description: |-
+                      How many of its servers to replace. Raise it to go on, lower it to go back. By default none,
+                      or all with `finish`.
                     format: int32
                     maximum: 9.0
                     minimum: 0.0
@@ -2369,8 +2496,9 @@ spec:
                 type: object
               tls:
                 description: |-
-                  TLS between the servers and with clients; `{}` turns on both. Without this field clients connect without TLS, and the servers
-                  use it among themselves unless the ensemble is older than this feature.
+                  TLS between the servers and with clients; `{}` turns on both. Without this field clients
+                  connect without TLS, and the servers use it among themselves unless the ensemble is older
+                  than this feature.
                 nullable: true
                 properties:
                   allowAnonymousClients:
@@ -2379,8 +2507,8 @@ spec:
                     type: boolean
                   caLifetime:
                     description: |-
-                      Lifetime of the operator's CA, at least three times that of the certificates, and twice the sum of theirs and the grace
-                      period. Defaults to `87600h`, which is ten years.
+                      Lifetime of the operator's CA, at least three times that of the certificates, and twice the
+                      sum of theirs and the grace period. Defaults to `87600h`, which is ten years.
                     maxLength: 7
                     nullable: true
                     pattern: ^[0-9]+(s|m|h)$
@@ -2397,26 +2525,34 @@ spec:
                     pattern: ^[0-9]+(s|m|h)$
                     type: string
                   certificatesRenewedAt:
-                    description: Change this value to have the operator's CA issue new certificates; the current time is a good value.
+                    description: |-
+                      Change this value to have the operator's CA issue new certificates; the current time is a
+                      good value.
                     maxLength: 64
                     nullable: true
                     type: string
                   clientGracePeriod:
-                    description: Time that clients get to load their changed Secret, in each of two phases of a change of the CA. Defaults to `24h`.
+                    description: |-
+                      Time that clients get to load their changed Secret, in each of two phases of a change of the
+                      CA. Defaults to `24h`.
                     maxLength: 7
                     nullable: true
                     pattern: ^[0-9]+(s|m|h)$
                     type: string
                   clients:
                     default: Required
-                    description: TLS with clients. `Optional` accepts both kinds on the same port, so that applications can move one by one.
+                    description: |-
+                      TLS with clients. `Optional` accepts both kinds on the same port, so that applications can
+                      move one by one.
                     enum:
                     - Required
                     - Optional
                     - Disabled
                     type: string
                   issuerRef:
-                    description: Get the certificates from this issuer of cert-manager. By default the operator has a CA for this ensemble alone.
+                    description: |-
+                      Get the certificates from this issuer of cert-manager. By default the operator has a CA for
+                      this ensemble alone.
                     nullable: true
                     properties:
                       group:
@@ -2463,8 +2599,9 @@ spec:
                   minReadySeconds:
                     default: 30
                     description: |-
-                      How long the first pod with a new image or new settings must stay ready before the next member gets them. A restarted container
-                      stops the rollout for ten times as long. 0 turns both off. It has no effect with `local`.
+                      How long the first pod with a new image or new settings must stay ready before the next
+                      member gets them. A restarted container stops the rollout for ten times as long. 0 turns
+                      both off. It has no effect with `local`.
                     format: int32
                     maximum: 3600.0
                     minimum: 0.0
@@ -2472,8 +2609,8 @@ spec:
                   pause:
                     default: false
                     description: |-
-                      Stop all actions (starts, restarts, changes of the membership) and only report the status, until this is false
-                      again.
+                      Stop all actions (starts, restarts, changes of the membership) and only report the status,
+                      until this is false again.
                     type: boolean
                 type: object
               voters:
@@ -2900,8 +3037,9 @@ spec:
                         type: object
                       overrides:
                         description: |-
-                          A pod template (`metadata` and `spec`) that is merged over the generated pod as `kubectl patch` does, with
-                          containers and volumes matched by name. The server's container is called `zookeeper`.
+                          A pod template (`metadata` and `spec`) that is merged over the generated pod as
+                          `kubectl patch` does, with containers and volumes matched by name. The server's container is
+                          called `zookeeper`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       priorityClassName:
@@ -2915,7 +3053,9 @@ spec:
                         nullable: true
                         type: string
                       securityContext:
-                        description: 'Merged over the default: user and group 1000, not root, the runtime''s default seccomp profile.'
+                        description: |-
+                          Merged over the default: user and group 1000, not root, the runtime's default seccomp
+                          profile.
                         properties:
                           appArmorProfile:
                             properties:
@@ -3012,8 +3152,8 @@ spec:
                         type: array
                       topologySpread:
                         description: |-
-                          Replaces the default, by which the members of a role are spread over zones if possible. A constraint without
-                          `labelSelector` applies to the members of the role.
+                          Replaces the default, by which the members of a role are spread over zones if possible. A
+                          constraint without `labelSelector` applies to the members of the role.
                         items:
                           properties:
                             labelSelector:
@@ -3107,7 +3247,9 @@ spec:
                         maxProperties: 100
                         type: object
                       ephemeral:
-                        description: Use no volume, but an `emptyDir`. Voters can then lose all data; see `spec.storage.ephemeral`.
+                        description: |-
+                          Use no volume, but an `emptyDir`. Voters can then lose all data; see
+                          `spec.storage.ephemeral`.
                         nullable: true
                         type: boolean
                       log:
@@ -3178,7 +3320,9 @@ spec:
             nullable: true
             properties:
               acceptedSpec:
-                description: The last valid spec with its defaults, as JSON. The operator follows it while `spec` is invalid.
+                description: |-
+                  The last valid spec with its defaults, as JSON. The operator follows it while `spec` is
+                  invalid.
                 nullable: true
                 type: string
               advice:
@@ -3217,7 +3361,9 @@ spec:
                 nullable: true
                 properties:
                   beganEmptyAt:
-                    description: The time at which `spec.restore` found no backup in this place, so that the ensemble began empty.
+                    description: |-
+                      The time at which `spec.restore` found no backup in this place, so that the ensemble began
+                      empty.
                     format: date-time
                     nullable: true
                     type: string
@@ -3227,7 +3373,9 @@ spec:
                     nullable: true
                     type: string
                   completeUntil:
-                    description: It has every write that was acknowledged before this time, and can be restored to it. While nobody writes, it lags by a minute.
+                    description: |-
+                      It has every write that was acknowledged before this time, and can be restored to it. While
+                      nobody writes, it lags by a minute.
                     format: date-time
                     nullable: true
                     type: string
@@ -3267,7 +3415,9 @@ spec:
                     type: string
                 type: object
               boundStorage:
-                description: 'The storage whose claims are all bound, so that `ephemeral` cannot change: `voters`, `voters.log`, `observers`, `observers.log`.'
+                description: |-
+                  The storage whose claims are all bound, so that `ephemeral` cannot change: `voters`,
+                  `voters.log`, `observers`, `observers.log`.
                 items:
                   maxLength: 16
                   type: string
@@ -3275,17 +3425,18 @@ spec:
                 type: array
               claimsOf:
                 description: |-
-                  UID of the earlier ensemble of this name whose volumes this one has taken over. Recorded before any of them is
-                  used.
+                  UID of the earlier ensemble of this name whose volumes this one has taken over. Recorded
+                  before any of them is used.
                 nullable: true
                 type: string
               conditions:
                 default: []
                 description: |-
-                  `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-                  `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
-                  `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
-                  `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
+                  `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.
+                  Only while they apply: `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
+                  `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
+                  `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
+                  `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -3325,11 +3476,15 @@ spec:
                 nullable: true
                 type: string
               connectString:
-                description: The recommended connect string, which leads to every member. It is the `connect` of the ConfigMap.
+                description: |-
+                  The recommended connect string, which leads to every member. It is the `connect` of the
+                  ConfigMap.
                 nullable: true
                 type: string
               copies:
-                description: The copies of the data, the best one first. Only after `QuorumLost`, until the recovery is done.
+                description: |-
+                  The copies of the data, the best one first. Only after `QuorumLost`, until the recovery is
+                  done.
                 items:
                   description: A copy of the data.
                   properties:
@@ -3349,7 +3504,9 @@ spec:
                       type: string
                     state:
                       default: ''
-                      description: '`intact`, `incomplete` (it was catching up after a loss), `unknown` (no answer), `empty`, `damaged` or `gone`.'
+                      description: |-
+                        `intact`, `incomplete` (it was catching up after a loss), `unknown` (no answer), `empty`,
+                        `damaged` or `gone`.
                       type: string
                     until:
                       description: The time until which the backup is complete.
@@ -3411,7 +3568,9 @@ spec:
                         additionalProperties:
                           type: string
                         default: {}
-                        description: Home's settings of `zoo.cfg` that all servers must share. They count unless `spec.config` has them, also after a promotion.
+                        description: |-
+                          Home's settings of `zoo.cfg` that all servers must share. After a promotion, they count
+                          unless the spec has others.
                         type: object
                       site:
                         default: ''
@@ -3434,12 +3593,16 @@ spec:
                     nullable: true
                     type: string
                   spentConsent:
-                    description: The value of `promoteAt`, once it has been used, or seen while the source ran. It approves nothing any more.
+                    description: |-
+                      The value of `promoteAt`, once it has been used, or seen while the source ran. It approves
+                      nothing any more.
                     nullable: true
                     type: string
                   state:
                     default: SourceRuns
-                    description: '`SourceDown` if no server of either side serves, and most of the source''s do not answer. `Promoted` is recorded before any member is.'
+                    description: |-
+                      `SourceDown` if no server of either side serves, and most of the source's do not answer.
+                      `Promoted` is recorded before any member is.
                     enum:
                     - SourceRuns
                     - SourceDown
@@ -3451,7 +3614,9 @@ spec:
                     type: string
                 type: object
               initial:
-                description: The members that the ensemble was first started with. Recorded before any of them is created.
+                description: |-
+                  The members that the ensemble was first started with. Recorded before any of them is
+                  created.
                 nullable: true
                 properties:
                   observers:
@@ -3506,11 +3671,13 @@ spec:
                       format: int64
                       type: integer
                     description: |-
-                      Number of changes by cause. Planned: `restart`, `move`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
-                      `unknown`.
+                      Number of changes by cause. Planned: `restart`, `move`, `scaling`, `drain`. Unplanned:
+                      `crash`, `partition`, `pressure`, `unknown`.
                     type: object
                   expectedAfterEpoch:
-                    description: The epoch in which the operator disturbed the leader. The leader change that ends this epoch counts as planned.
+                    description: |-
+                      The epoch in which the operator disturbed the leader. The leader change that ends this epoch
+                      counts as planned.
                     format: int64
                     nullable: true
                     type: integer
@@ -3536,8 +3703,8 @@ spec:
                           type: integer
                         leaderlessMs:
                           description: |-
-                            Milliseconds from the first pass that saw no leader to the first that saw the new one. Not set if no pass fell
-                            between the two leaders.
+                            Milliseconds from the first pass that saw no leader to the first that saw the new one. Not
+                            set if no pass fell between the two leaders.
                           format: int64
                           nullable: true
                           type: integer
@@ -3583,16 +3750,22 @@ spec:
                     format: int64
                     type: integer
                   stoppedInEpoch:
-                    description: The last epoch whose leader was seen to be stopped, evicted or deleted. Until then, an expected restart may not have begun.
+                    description: |-
+                      The last epoch whose leader was seen to be stopped, evicted or deleted. Until then, an
+                      expected restart may not have begun.
                     format: int64
                     nullable: true
                     type: integer
                   suspectedCause:
-                    description: The cause of the next change if it is not planned, judging by what has happened to the last leader.
+                    description: |-
+                      The cause of the next change if it is not planned, judging by what has happened to the last
+                      leader.
                     nullable: true
                     type: string
                   undecided:
-                    description: A change that is not counted yet, because the old leader's fate is not known. That takes a few seconds at most.
+                    description: |-
+                      A change that is not counted yet, because the old leader's fate is not known. That takes a
+                      few seconds at most.
                     nullable: true
                     properties:
                       cause:
@@ -3608,8 +3781,8 @@ spec:
                         type: integer
                       leaderlessMs:
                         description: |-
-                          Milliseconds from the first pass that saw no leader to the first that saw the new one. Not set if no pass fell
-                          between the two leaders.
+                          Milliseconds from the first pass that saw no leader to the first that saw the new one. Not
+                          set if no pass fell between the two leaders.
                         format: int64
                         nullable: true
                         type: integer
@@ -3738,8 +3911,8 @@ spec:
                       type: object
                     state:
                       description: |-
-                        `leader`, `follower` or `observer`; otherwise why it is none of these: `starting`, `electing`, `stopped`,
-                        `unreachable`, `failed`, …
+                        `leader`, `follower` or `observer`; otherwise why it is none of these: `starting`,
+                        `electing`, `stopped`, `unreachable`, `failed`, …
                       type: string
                     templateHash:
                       description: Hash of the configuration that it runs with.
@@ -3830,7 +4003,9 @@ spec:
                     type: array
                 type: object
               observedAt:
-                description: When the members were last queried. It is only written together with other changes, so it may lag behind.
+                description: |-
+                  When the members were last queried. It is only written together with other changes, so it
+                  may lag behind.
                 format: date-time
                 nullable: true
                 type: string
@@ -4045,7 +4220,9 @@ spec:
                     - Done
                     type: string
                   prefersOwnBackup:
-                    description: True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release 0.2.0 begins such a restore.
+                    description: |-
+                      True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release
+                      0.2.0 begins such a restore.
                     type: boolean
                   servesAt:
                     description: The time by which all old sessions have timed out. No member starts before.
@@ -4143,7 +4320,9 @@ spec:
                   type: object
                 type: array
               spentConsent:
-                description: The value of `spec.repair.recoverFrom`, once it has been used or refused. It approves nothing any more.
+                description: |-
+                  The value of `spec.repair.recoverFrom`, once it has been used or refused. It approves
+                  nothing any more.
                 nullable: true
                 properties:
                   member:
@@ -4235,20 +4414,28 @@ spec:
                     type: string
                   version:
                     default: ''
-                    description: The version of the members that serve, or served last. During an upgrade there are several, separated by commas.
+                    description: |-
+                      The version of the members that serve, or served last. During an upgrade there are several,
+                      separated by commas.
                     type: string
                   voters:
                     default: ''
-                    description: 'Voters that serve, of those that the manifest asks for: `2/3`. It is `?` while the members cannot be observed.'
+                    description: |-
+                      Voters that serve, of those that the manifest asks for: `2/3`. It is `?` while the members
+                      cannot be observed.
                     type: string
                 type: object
               tls:
-                description: The state of TLS. Not set for an ensemble that is older than this feature and does not use it.
+                description: |-
+                  The state of TLS. Not set for an ensemble that is older than this feature and does not use
+                  it.
                 nullable: true
                 properties:
                   byDefault:
                     default: false
-                    description: True if the servers use TLS among themselves even without `spec.tls`. Decided when the ensemble is created.
+                    description: |-
+                      True if the servers use TLS among themselves even without `spec.tls`. Decided when the
+                      ensemble is created.
                     type: boolean
                   caChange:
                     description: 'The phase of a change of the CA: `TrustingBoth`, `ReplacingCertificates` or `DroppingOld`.'
@@ -4272,7 +4459,9 @@ spec:
                     type: string
                   servers:
                     default: Plain
-                    description: The connections between servers that members are started with. Recorded before any of them is restarted.
+                    description: |-
+                      The connections between servers that members are started with. Recorded before any of them
+                      is restarted.
                     enum:
                     - Plain
                     - AcceptBoth
@@ -4285,20 +4474,22 @@ spec:
                       type: string
                     type: array
                   waitsForClientsUntil:
-                    description: The end of the time that clients get to load their Secret. The change of the CA continues then.
+                    description: |-
+                      The end of the time that clients get to load their Secret. The change of the CA continues
+                      then.
                     format: date-time
                     nullable: true
                     type: string
                 type: object
               updating:
                 description: |-
-                  True while members are being restarted for a new release of the operator. Other ensembles wait until all are
-                  back.
+                  True while members are being restarted for a new release of the operator. Other ensembles
+                  wait until all are back.
                 type: boolean
               workingTemplate:
                 description: |-
-                  The image and settings that the members were last ready with, as JSON. While a rollout is stopped, a pod that has to be
-                  made again gets these.
+                  The image and settings that the members were last ready with, as JSON. While a rollout is
+                  stopped, a pod that has to be made again gets these.
                 nullable: true
                 type: string
             type: object

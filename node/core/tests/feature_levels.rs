@@ -111,10 +111,7 @@ fn a_leader_uses_only_the_extensions_that_an_earlier_release_has_shown() {
         };
         assert_eq!(answer, wanted, "{release}");
         leader.input(Input::Resign);
-        assert_eq!(
-            leader.sent.contains(&Packet::HandoverNotice(None)),
-            has_shown
-        );
+        assert_eq!(leader.sent.contains(&Packet::Handover(None)), has_shown);
     }
 }
 

@@ -14,7 +14,7 @@ use crate::zxid::{ServerId, Time};
 pub(super) fn reason_for(input: &Input, leader: Option<ServerId>) -> Reason {
     match input {
         Input::Packet { packet, .. } => match packet {
-            Packet::HandoverNotice(_) => Reason::HandOver,
+            Packet::Handover(_) => Reason::HandOver,
             Packet::LeaderInfo { .. } => Reason::NewRole,
             Packet::CommitAndActivate { leader: next, .. }
             | Packet::InformAndActivate { leader: next, .. } => match Some(*next) == leader {

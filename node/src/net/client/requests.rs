@@ -396,7 +396,6 @@ impl Task {
             };
             costly_since.inspect(|since| self.count_costly(since.elapsed()));
             if !is_taken? {
-                shared.metrics.reached(Limit::Writes, &connection.peer);
                 return Ok(Batch::Paused(Pause::Room));
             }
             // A list that is refused takes long, too, but does not fill the outbox.
@@ -551,6 +550,8 @@ impl Task {
             }
             Some(bytes) => {
                 self.progress = Progress::WaitsForRoom { bytes };
+                let peer = &self.connection.peer;
+                self.shared.metrics.reached(Limit::Writes, peer);
                 return false;
             }
         }

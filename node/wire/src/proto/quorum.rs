@@ -1,5 +1,5 @@
-//! The messages between a leader and its learners on the quorum port (docs/reference/protocol.md
-//! §4.1).
+//! The messages between a leader and its learners on the quorum port
+//! (docs/reference/protocol.md §4.1).
 //!
 //! The stream is a plain sequence of `QuorumPacket` records without a length in front. So
 //! [`decode_packet`] measures a record before it reads it.
@@ -242,7 +242,7 @@ pub enum Packet {
     UpToDate,
     /// leader → learner, only among our servers: I step down on purpose, perhaps for this successor
     /// (docs/reference/protocol.md §4.13).
-    HandoverNotice(Option<ServerId>),
+    Handover(Option<ServerId>),
     /// In both directions, only among our servers: my pings or answers wait for a flush or behind a
     /// large packet. It confirms nothing.
     Alive,
@@ -319,7 +319,7 @@ pub mod kind {
     pub const LEADER_INFO: i32 = 17;
     pub const ACK_EPOCH: i32 = 18;
     pub const INFORM_AND_ACTIVATE: i32 = 19;
-    pub const HANDOVER_NOTICE: i32 = 1000;
+    pub const HANDOVER: i32 = 1000;
     pub const ALIVE: i32 = 1001;
     pub const HEALTH: i32 = 1002;
 }
@@ -399,11 +399,7 @@ impl Packet {
                 Some(jute::encode(info)),
             ),
             Self::UpToDate => plain(kind::UP_TO_DATE, NO_ZXID, None),
-            Self::HandoverNotice(next) => plain(
-                kind::HANDOVER_NOTICE,
-                NO_ZXID,
-                next.as_ref().map(jute::encode),
-            ),
+            Self::Handover(next) => plain(kind::HANDOVER, NO_ZXID, next.as_ref().map(jute::encode)),
             Self::Alive => plain(kind::ALIVE, NO_ZXID, None),
             Self::Health(it) => plain(kind::HEALTH, NO_ZXID, Some(jute::encode(it))),
             Self::Diff(zxid) => plain(kind::DIFF, *zxid, None),
@@ -509,9 +505,7 @@ impl Packet {
                 info: jute::decode(bytes)?,
             },
             kind::UP_TO_DATE => Self::UpToDate,
-            kind::HANDOVER_NOTICE => {
-                Self::HandoverNotice(has_data.then(|| jute::decode(bytes)).transpose()?)
-            }
+            kind::HANDOVER => Self::Handover(has_data.then(|| jute::decode(bytes)).transpose()?),
             kind::ALIVE => Self::Alive,
             kind::HEALTH => Self::Health(jute::decode(bytes)?),
             kind::DIFF => Self::Diff(zxid),

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::availability::PODS_STARTING;
+use super::sites::{CATCHING_UP, SITE_TROUBLE};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{Health, Summary};
 use crate::observed::Observed;
@@ -47,6 +48,7 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
     );
     let has_served = status.membership.is_some() && !status.members.is_empty();
     let stalled = holds("Stalled");
+    let site = holds(SITE_TROUBLE);
     let by_urgency = [
         (
             stalled.filter(|it| [QUORUM_LOST, "SeedFailed"].contains(&&*it.reason)),
@@ -73,10 +75,7 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
             Health::Warning,
         ),
         // A site that catches up is making progress.
-        (
-            holds(super::sites::SITE_TROUBLE).filter(|it| it.reason != super::sites::CATCHING_UP),
-            Health::Warning,
-        ),
+        (site.filter(|it| it.reason != CATCHING_UP), Health::Warning),
         (fails("Ready"), Health::Progressing),
         (holds(UPDATE_FAILING), Health::Warning),
         (
@@ -85,7 +84,7 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
         ),
         (fails(BACKED_UP), Health::Warning),
         (holds(MEMORY_PRESSURE), Health::Warning),
-        (holds(super::sites::SITE_TROUBLE), Health::Warning),
+        (site, Health::Warning),
         (holds(EXPANSION_PENDING), Health::Warning),
         (holds(QUORUM_ON_ONE_NODE), Health::Warning),
         // Many clusters have one zone on purpose.
@@ -102,19 +101,24 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
         return figures;
     };
     Summary {
-        health: match first.reason.as_str() {
-            SUSPENDED => Health::Suspended,
-            "Suspending" | "Recovering" | "Starting" | PODS_STARTING if stalled.is_none() => {
-                Health::Progressing
-            }
-            _ => health,
-        },
+        health: as_planned(&first.reason, stalled.is_some()).unwrap_or(health),
         reason: match first.type_ == BACKED_UP && first.reason != SUSPENDED_BEHIND {
             true => "NotBackedUp".into(),
             false => first.reason.clone(),
         },
         message: first.message.clone(),
         ..figures
+    }
+}
+
+/// The health of an ensemble that does not serve for a reason that is no fault.
+fn as_planned(reason: &str, is_stalled: bool) -> Option<Health> {
+    match reason {
+        SUSPENDED => Some(Health::Suspended),
+        "Suspending" | "Recovering" | "Starting" | PODS_STARTING if !is_stalled => {
+            Some(Health::Progressing)
+        }
+        _ => None,
     }
 }
 

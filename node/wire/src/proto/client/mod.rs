@@ -1,5 +1,5 @@
-//! The client port: handshake, requests, replies and watch events (docs/reference/protocol.md
-//! §1.3–§1.8).
+//! The client port: handshake, requests, replies and watch events
+//! (docs/reference/protocol.md §1.3–§1.8).
 
 mod backup;
 pub mod click_house;

@@ -78,7 +78,7 @@ impl Leader {
         for (link, learner) in &self.learners {
             if learner.feature_level.has(Extension::HandoverNotice) {
                 let named = successor.filter(|_| learner.feature_level.has(Extension::Successor));
-                cx.effects.send(*link, Packet::HandoverNotice(named));
+                cx.effects.send(*link, Packet::Handover(named));
             }
         }
     }

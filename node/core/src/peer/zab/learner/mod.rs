@@ -304,7 +304,7 @@ impl Learner {
                 Ok(())
             }
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
-            Packet::HandoverNotice(successor) => {
+            Packet::Handover(successor) => {
                 cx.local.make_way_for(cx.now, successor);
                 let why = format!("leader {} hands over", self.leader);
                 Err(Leave::Look(LeaveCause::HandOver, why))

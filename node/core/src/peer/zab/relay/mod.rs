@@ -151,12 +151,12 @@ impl Relay {
                 leader,
             }),
             Packet::Ping { .. } => self.ping(cx),
-            Packet::HandoverNotice(_) => {
+            Packet::Handover(_) => {
                 let ours = self
                     .observers
                     .iter()
                     .filter(|(_, it)| it.learner.feature_level.has(Extension::HandoverNotice));
-                ours.for_each(|(link, _)| cx.effects.send(*link, Packet::HandoverNotice(None)));
+                ours.for_each(|(link, _)| cx.effects.send(*link, Packet::Handover(None)));
             }
             _ => {}
         }

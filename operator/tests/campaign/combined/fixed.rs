@@ -91,7 +91,7 @@ fn for_remedies() -> Vec<Run> {
         "standby source-forgotten NameSource",
         "site by-hand new-ca CopySecret",
         "site by-hand new-key CopySecret",
-        "site cut-site CheckLink",
+        "site rest cut-site CheckLink",
     ]
     .map(Run::parse)
     .into()

@@ -193,8 +193,7 @@ groups:
       # But once this one fires, it must not look resolved. A site has no leader of its own, and another alert.
       - alert: ZooKeeperEnsembleWithoutLeader
         expr: |-
-          (
-            ensemble:zookeeper_without_leader:seconds
+          (ensemble:zookeeper_without_leader:seconds
             or min_over_time(ensemble:zookeeper_without_leader:seconds[6m]) and on (namespace, ensemble) up{member!=""}
           ) > 0
           unless (ensemble:zookeeper_epoch:max == 0 and ensemble:zookeeper_longest_wait:seconds < 600)

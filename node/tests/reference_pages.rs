@@ -137,7 +137,7 @@ Apache may start in the following cases, and this server does not. `ssl.` also s
 |---|---|
 | Protection that this server lacks | `ssl.crl`, `ssl.ocsp`, `ssl.authProvider`, `ssl.context.supplier.class`, `oraclePath`; another `DigestAuthenticationProvider.digestAlg` |
 | Protection without what it needs | TLS without usable stores, versions or suites; SASL without a usable JAAS file, or with a wrong rule in `security.auth_to_local`; a short or unreadable secret; `admin.needClientAuth` without `admin.forceHttps`; `client.plainFrom` without `client.portUnification` |
-| A wrong value that seems to ask for protection, such as `yes` for `true` | `sessionRequireClientSASLAuth`, `sasl.bindSessions`, `confinement`, `standby`, `enforce.auth.enabled`, `admin.forceHttps`, `admin.needClientAuth`, `ssl.protocol`, `ssl.hostnameVerification`, `ssl.clientHostnameVerification`, `metricsProvider.httpsPort`, `metricsProvider.ssl.need.client.auth`, `quorum.allowFrom`, `client.plainFrom` |
+| A wrong value that seems to ask for protection, such as `yes` for `true` | `sessionRequireClientSASLAuth`, `sasl.bindSessions`, `confinement`, `standby`, `enforce.auth.enabled`, `admin.forceHttps`, `admin.needClientAuth`, `ssl.protocol`, `ssl.hostnameVerification`, `ssl.clientHostnameVerification`, `metricsProvider.httpsPort`, `metricsProvider.ssl.need.client.auth`, `quorum.allowFrom`, `client.plainFrom`, `sites` |
 | A mistyped key that asks for protection, without the right one beside it | in the [families](#families) of TLS and SASL, such as `quorum.auth.enableSASL=true` |
 | Signs of a file that was cut off | a standalone server without any client port; a dynamic file that is empty or fails its checksum (exit code 3) |
 ";

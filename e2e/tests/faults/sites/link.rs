@@ -7,8 +7,9 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use e2e::client::Client;
 use e2e::config::loopback;
-use e2e::mix::Mix;
+use e2e::mix::{self, Mix};
 use e2e::paced::{self, Paced};
 use e2e::prometheus::Stack;
 use e2e::report::say;
@@ -17,6 +18,16 @@ use serde_json::json;
 
 use super::observers;
 use super::pair::{IDLE, Pair, REGIONS, Side, with_pair};
+
+const NODES: usize = 1000;
+const READS: Mix = Mix::Skewed {
+    sets: 0,
+    nodes: NODES,
+};
+const WRITES: Mix = Mix::Skewed {
+    sets: 100,
+    nodes: NODES,
+};
 
 #[test]
 fn an_idle_link_stays_and_kazoo_reads_while_it_is_cut() -> Result<()> {
@@ -56,7 +67,11 @@ fn a_narrow_or_cut_link_spares_home_and_fires_one_alert() -> Result<()> {
     tools::alertmanager()?;
     with_pair("a site's narrow link", observers(2), |pair| {
         let (home, site) = (pair.home.at_rest()?, pair.site.at_rest()?);
-        measure("reads at the site", Mix::Set(0), &site)?;
+        let mut client = Client::connect(home[0], Duration::from_secs(30))?;
+        let nodes = mix::parents(NODES).chain((0..NODES).map(mix::node));
+        mix::create_all(&mut client, ["/bench".into()].into_iter().chain(nodes))?;
+        client.close()?;
+        measure("reads at the site", READS, &site)?;
         measure_home(pair, &home)?;
         pair.wait_state("InSync")?;
 
@@ -79,13 +94,13 @@ fn a_narrow_or_cut_link_spares_home_and_fires_one_alert() -> Result<()> {
 fn measure_home(pair: &mut Pair, home: &[SocketAddr]) -> Result<()> {
     for _ in 0..3 {
         pair.wait_state("InSync")?;
-        measure("writes at home, 50 Mbit/s", Mix::Set(100), home)?;
+        measure("writes at home, 50 Mbit/s", WRITES, home)?;
         pair.cut(true)?;
-        measure("writes at home, link cut", Mix::Set(100), home)?;
+        measure("writes at home, link cut", WRITES, home)?;
         pair.cut(false)?;
         pair.site.at_rest()?;
         pair.set_link("regions,mbit=1")?;
-        measure("writes at home, 1 Mbit/s", Mix::Set(100), home)?;
+        measure("writes at home, 1 Mbit/s", WRITES, home)?;
         let site = pair.site.status()?["sites"][0].take();
         ensure!(
             site["state"] != "InSync" || site["lag"].as_u64() > Some(0),

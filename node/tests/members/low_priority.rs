@@ -57,6 +57,11 @@ fn a_client_keeps_its_session_while_its_request_waits() {
 fn a_connection_that_is_closed_for_its_memory_leaves_the_line() {
     let ensemble = with_a_long_list("clientMemoryLimitInMb=1\n");
     let (mut busy, mut large) = (clients(&ensemble, 200), clients(&ensemble, 2));
+    // A costly request may pass the line, unless its client's last one was slow.
+    for client in &mut large {
+        client.send(&list()).unwrap();
+        client.answer().unwrap();
+    }
     busy.iter_mut().for_each(|it| it.send(&list()).unwrap());
     for (client, bytes) in large.iter_mut().zip([900_000, 300_000]) {
         let (path, watch) = (format!("/{}", "x".repeat(bytes)), false);

@@ -131,11 +131,17 @@ fn with_all_disks_full_reads_continue_and_writes_wait() {
         assert!(!reader.exists("/waits0").unwrap());
     }
     assert_eq!(ensemble.leader(), Some(leader), "nobody would do better");
-    for id in 1..=3 {
+    let free = |id| {
         ensemble
             .disk(id)
-            .set_faults(|faults| faults.capacity = None);
-    }
+            .set_faults(|faults| faults.capacity = None)
+    };
+    // The leader comes first: it would hand over if the others committed without its disk.
+    free(leader);
+    wait("the leader's disk works", || {
+        ensemble.ask(leader, "mntr").contains("zk_disk_full\t0\n")
+    });
+    (1..=3).for_each(free);
     for writer in &mut writers {
         assert_eq!(writer.answer().unwrap(), 0);
     }

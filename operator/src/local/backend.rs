@@ -35,7 +35,7 @@ use super::folders::{
     write_status, write_yaml,
 };
 use super::member::LocalMember;
-use super::ports::{Ports, chosen_port};
+use super::ports::{Blocks, Ports, chosen_port};
 use super::sites::SiteFolders;
 use super::tasks::Tasks;
 
@@ -44,6 +44,7 @@ pub(super) struct LocalBackend {
     dir: Dir,
     name: String,
     base_port: Option<u16>,
+    blocks: Blocks,
     node: PathBuf,
     super_password: String,
     certificates: Folder,
@@ -91,6 +92,7 @@ impl LocalBackend {
             dir,
             name: name.to_owned(),
             base_port,
+            blocks: Blocks::default(),
             node,
             record,
             members: members.collect(),
@@ -151,6 +153,7 @@ impl LocalBackend {
             .flat_map(|base| base..=base.saturating_add(254));
         Ports::new(
             self.dir.path(),
+            &self.blocks,
             taken
                 .chain(reserved)
                 .chain(self.tasks.port)

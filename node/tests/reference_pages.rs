@@ -36,19 +36,19 @@ fn the_table_of_keys_is_fresh() {
     );
     section(&mut text, REFUSED, |support| support == Support::Refused);
     text.push_str(NEVER);
-    for key in KEYS {
-        if let Support::Never(why) = key.support {
-            row(&mut text, &format!("`{}` | {}", key.name, key.default), why);
-        }
-    }
+    let fixed = KEYS.iter().filter_map(|key| match key.support {
+        Support::Never(why) => Some((key.name.into(), format!("{} | {why}", key.default))),
+        _ => None,
+    });
+    grouped_rows(&mut text, fixed);
     text.push_str(MEANINGLESS);
-    for key in KEYS {
-        if let Support::Meaningless(why) = key.support {
-            row(&mut text, &format!("`{}`", key.name), why);
-        }
-    }
+    let meaningless = KEYS.iter().filter_map(|key| match key.support {
+        Support::Meaningless(why) => Some((key.name.into(), why.into())),
+        _ => None,
+    });
+    grouped_rows(&mut text, meaningless);
     text.push_str(FAMILIES_INTRODUCTION);
-    for (prefix, support) in FAMILIES {
+    let families = FAMILIES.iter().map(|(prefix, support)| {
         let outcome = match support {
             Support::Used => "used",
             Support::NotYet => panic!("{prefix} needs an effect or a reason"),
@@ -57,8 +57,9 @@ fn the_table_of_keys_is_fresh() {
             }
             Support::Never(why) | Support::Meaningless(why) => why,
         };
-        row(&mut text, &format!("`{prefix}…`"), outcome);
-    }
+        (format!("{prefix}…"), outcome.into())
+    });
+    grouped_rows(&mut text, families);
     expect_file!["../../docs/reference/configuration.md"].assert_eq(&text);
 }
 
@@ -79,12 +80,26 @@ fn section(text: &mut String, introduction: &str, belongs: impl Fn(Support) -> b
         } else {
             format!("`{default}`")
         };
-        writeln!(
-            text,
-            "| `{name}` | {default} | {} | {meaning} |",
-            allowed.describe(unit)
-        )
-        .expect("a string takes everything");
+        // The section's introduction says both once.
+        let allowed = allowed.describe(unit).replace("a whole number of ", "");
+        let allowed = allowed.replace(&format!(" to {}", i32::MAX), "");
+        writeln!(text, "| `{name}` | {default} | {allowed} | {meaning} |")
+            .expect("a string takes everything");
+    }
+}
+
+/// Keys that have the same to say share a row, in the place of the first one.
+fn grouped_rows(text: &mut String, keys: impl Iterator<Item = (String, String)>) {
+    let mut rows: Vec<(Vec<String>, String)> = Vec::new();
+    for (key, said) in keys {
+        let key = format!("`{key}`");
+        match rows.iter_mut().find(|(_, other)| *other == said) {
+            Some((keys, _)) => keys.push(key),
+            None => rows.push((vec![key], said)),
+        }
+    }
+    for (keys, said) in rows {
+        row(text, &keys.join(", "), &said);
     }
 }
 
@@ -142,7 +157,11 @@ Apache may start in the following cases, and this server does not. `ssl.` also s
 | Signs of a file that was cut off | a standalone server without any client port; a dynamic file that is empty or fails its checksum (exit code 3) |
 ";
 
-const USED: &str = "\n## Used\n";
+const USED: &str = "
+## Used
+
+An amount is a whole number, and at most 2147483647 unless its row says otherwise.
+";
 
 const REFUSED: &str = "
 ## Refused

@@ -66,6 +66,9 @@ fn write_fields(text: &mut String, prefix: &str, parent: &Value) {
         };
         let meaning = meaning.replace('\n', " ").replace('|', "\\|");
         let path = format!("{prefix}{name}");
+        if RECORDS.contains(&path.as_str()) {
+            continue;
+        }
         let default = match &field["default"] {
             Value::Null | Value::Object(_) => String::new(),
             Value::String(text) if text.is_empty() => String::new(),
@@ -106,17 +109,41 @@ const FOLDED: &[&str] = &[
     "services.observers",
     "services.sites",
     "restore.ca",
-    "spentConsent",
-    // The operator's own records, which `kubectl explain` describes.
-    "follow.home",
-    "initial",
-    "keeper",
-    "membership",
-    "members[].pendingUpdate",
-    "progress",
-    "recovery",
-    "serverIds",
     "acceptedSpec",
     "conditions",
+    "members[].slowWrite",
+    "summary.observersOverview",
+];
+
+/// The operator's own records. No user acts on them, so only `kubectl explain` describes them.
+const RECORDS: &[&str] = &[
+    "backup.continuedBy",
+    "boundStorage",
+    "claimsOf",
+    "dataSize",
+    "follow.home",
+    "follow.spentConsent",
+    "initial",
+    "keeper",
+    "leaderChanges.expectedAfterEpoch",
+    "leaderChanges.expectedCause",
+    "leaderChanges.lastLeader",
+    "leaderChanges.stoppedInEpoch",
+    "leaderChanges.suspectedCause",
     "leaderChanges.undecided",
+    "members[].pendingUpdate",
+    "members[].podUID",
+    "members[].templateHash",
+    "membership",
+    "operation.configVersionBefore",
+    "progress",
+    "rebalance.batchRounds",
+    "rebalance.misplaced",
+    "rebalance.occasion",
+    "rebalance.wasted",
+    "recovery",
+    "serverIds",
+    "spentConsent",
+    "updating",
+    "workingTemplate",
 ];

@@ -1,6 +1,8 @@
 //! Compares the program with the record of what releases offer, in `.ci/offers`, and with its
 //! reference.
 
+use std::collections::BTreeMap;
+
 use crate::backups::Shipping;
 use crate::stage::{Stage, ZKE};
 
@@ -26,30 +28,59 @@ fn all_that_a_release_has_offered_is_there() {
 fn the_reference_has_the_help_of_each_command() {
     let stage = Stage::without_server();
     let help = stage.ok("zke -h");
-    let mut page = format!("{HEAD}\n```text\n{help}```\n");
-    let commands = help
-        .lines()
-        .skip_while(|line| *line != "Commands:")
-        .skip(1)
-        .map_while(|line| line.split_whitespace().next());
-    for name in commands.filter(|name| *name != "help") {
+    let (before, list) = help.split_once("Commands:\n").unwrap();
+    let (list, after) = list.split_once("\n\n").unwrap();
+    let names = list.lines().filter_map(|it| it.split_whitespace().next());
+    let commands = Vec::from_iter(names.filter(|name| *name != "help").map(|name| {
         let own = stage.ok(&format!("zke {name} -h | grep -v -e '-h, --help'"));
-        let (about, rest) = own.split_once("\n\n").unwrap();
-        let parts = rest.split("\n\n").filter(|part| {
-            ["Usage:", "Arguments:", "Options:\n"]
-                .iter()
-                .any(|it| part.starts_with(it))
+        (name, own)
+    }));
+    // The commands that have each argument, by its line without the padding.
+    let words = |line: &str| Vec::from_iter(line.split_whitespace()).join(" ");
+    let mut shared: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for (name, own) in &commands {
+        for line in parts(own).flat_map(|part| part.lines().skip(1)) {
+            shared.entry(words(line)).or_default().push(name);
+        }
+    }
+    shared.retain(|_, names| names.len() > 5);
+
+    let mut page = format!("{HEAD}\n```text\n{before}{after}```\n");
+    page += "\n| shared argument | commands |\n|---|---|\n";
+    for (line, names) in &shared {
+        let (argument, meaning) = line.split_at(start_of_meaning(line));
+        let (argument, names) = (argument.trim().replace('|', "\\|"), names.join(", "));
+        page += &format!("| `{argument}`: {meaning} | {names} |\n");
+    }
+    for (name, own) in &commands {
+        let about = own.split_once("\n\n").unwrap().0;
+        let parts = parts(own).filter_map(|part| {
+            let lines = Vec::from_iter(part.lines().filter(|it| !shared.contains_key(&words(it))));
+            (part.starts_with("Usage:") || lines.len() > 1).then(|| lines.join("\n"))
         });
-        page += &format!(
-            "\n## {name}\n\n{about}.\n\n```text\n{}\n```\n",
-            Vec::from_iter(parts).join("\n\n")
-        );
+        let parts = Vec::from_iter(parts).join("\n\n");
+        page += &format!("\n## {name}\n\n{about}.\n\n```text\n{parts}\n```\n");
     }
     expect_test::expect_file![concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../docs/reference/zke.md"
     )]
     .assert_eq(&page);
+}
+
+/// The parts of a command's help that are its own.
+fn parts(help: &str) -> impl Iterator<Item = &str> {
+    let headings = ["Usage:", "Arguments:", "Options:\n"];
+    let parts = help.split("\n\n");
+    parts.filter(move |part| headings.iter().any(|it| part.starts_with(it)))
+}
+
+/// The place of the first word that is no flag or placeholder.
+fn start_of_meaning(line: &str) -> usize {
+    let argument = line
+        .split(' ')
+        .take_while(|it| it.starts_with(['-', '<', '[']));
+    argument.map(|word| word.len() + 1).sum()
 }
 
 #[test]

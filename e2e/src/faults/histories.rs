@@ -1,6 +1,16 @@
 //! Short histories of go-zookeeper, each with a fault, which Porcupine checks for linearizability.
 //! The program in `e2e/porcupine` records and checks; this module runs the ensembles and injects
 //! the faults.
+//!
+//! - Clients. Each member has a client that only reads, and one that also writes. Two more move
+//!   between the members, and break their connection in one of five operations: during a write, or
+//!   between a `sync` and its read. Each sends about 25 operations a second. In more than half of
+//!   the histories, no writer uses the first leader, because a write that hangs there holds up its
+//!   syncs.
+//! - Faults. A history has one or two of the random faults, for 0.5 to 7 s. Every fifth deposes the
+//!   leader instead: it learns to give a suspended follower extra time, and is then cut off. So the
+//!   others often replace it before it notices.
+//! - The end. When all members serve again, everything is read through each of them.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,5 +1,5 @@
 //! Wrong certificates and tokens on each port. The outcomes must be the tables in
-//! docs/reference/security.md.
+//! `refusals.txt`.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -180,8 +180,8 @@ fn check_table(rows: &[(&str, Vec<String>)]) -> Result<()> {
         .map(|(name, cells)| format!("| {name} | {} |\n", cells.join(" | ")))
         .collect();
     ensure!(
-        include_str!("../../../../docs/reference/security.md").contains(&table),
-        "docs/reference/security.md lacks these rows:\n{table}"
+        include_str!("refusals.txt").contains(&table),
+        "refusals.txt lacks these rows:\n{table}"
     );
     Ok(())
 }

@@ -1,6 +1,10 @@
 //! A restore in place under faults (docs/reference/server.md). Client 0 drives the real
 //! [`Restoration`], as the AdminServer does or as `zke` does, and repeats it when it breaks off.
 //! The model knows its steps, so all other clients are checked meanwhile.
+//!
+//! A new leader takes no step of an old restore, and no step touches an ephemeral node. No session
+//! outlives a restore of `/`. Unless clients have written meanwhile, the tree is the wanted one,
+//! and no version or sequence number has gone back.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,9 @@
 //! Sites: standbys that know one address, behind which a load balancer picks any server
 //! (docs/reference/sites.md). All checkers for standbys hold for them, and home's voters come and
 //! go freely.
+//!
+//! A site that asks for a vote, a member's id or another membership changes nothing. Its clients
+//! read while the link is down, unless they hold a lock.
 
 use bytes::{Bytes, BytesMut};
 use node_core::member::{ClientPolicy, SessionKind};

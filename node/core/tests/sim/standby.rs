@@ -1,5 +1,11 @@
 //! Standbys: three servers that follow the ensemble without being listed there, and are promoted
 //! when it is gone (docs/reference/replication.md). The usual checkers hold for them, too.
+//!
+//! They are promoted in any order, with crashes. They only observe, keep their list, and give up
+//! nothing that is committed. The new leader has the zxid of the promotion, and epochs above the
+//! source's. Sessions stay, unless their clients have seen a lost write. Standbys never count for
+//! the source's quorum, get nothing from a leader that is not established, and do not follow a
+//! source that was emptied.
 
 use node_core::limits::PROMOTION_EPOCHS;
 use node_core::peer::Standby;

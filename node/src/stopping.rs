@@ -23,7 +23,7 @@ use crate::shared::Shared;
 use crate::status::{Stage, Status};
 use crate::storage::log_writer::DiskState;
 
-/// The wish of a server's surroundings. It only ever gets more urgent.
+/// What a server's surroundings ask of it. It only ever gets more urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Order {
     Serve,

@@ -25,7 +25,7 @@ const OPTIONS: TreeOptions = TreeOptions {
 
 /// A request of a client. There are only a few different paths, so that requests collide.
 #[derive(Clone, Debug)]
-enum Wish {
+enum Write {
     Create {
         path: String,
         data: Option<Vec<u8>>,
@@ -67,28 +67,28 @@ fn data() -> impl Strategy<Value = Option<Vec<u8>>> {
     prop::option::weighted(0.9, prop::collection::vec(any::<u8>(), 0..5))
 }
 
-fn single() -> impl Strategy<Value = Wish> {
+fn single() -> impl Strategy<Value = Write> {
     use Kind::*;
     let kind = prop::sample::select(vec![
         Plain, Plain, Plain2, Ephemeral, Ephemeral, Container, Ttl,
     ]);
     prop_oneof![
         6 => (path(), data(), 0..3u8, kind)
-            .prop_map(|(path, data, acl, kind)| Wish::Create { path, data, acl, kind }),
-        3 => path().prop_map(|path| Wish::Delete { path }),
-        3 => (path(), data()).prop_map(|(path, data)| Wish::SetData { path, data }),
-        1 => (path(), 0..3u8).prop_map(|(path, acl)| Wish::SetAcl { path, acl }),
+            .prop_map(|(path, data, acl, kind)| Write::Create { path, data, acl, kind }),
+        3 => path().prop_map(|path| Write::Delete { path }),
+        3 => (path(), data()).prop_map(|(path, data)| Write::SetData { path, data }),
+        1 => (path(), 0..3u8).prop_map(|(path, acl)| Write::SetAcl { path, acl }),
     ]
 }
 
 /// A random history: requests of the sessions 1 to 3.
-fn history() -> impl Strategy<Value = Vec<(i64, Wish)>> {
-    let wish = prop_oneof![
+fn history() -> impl Strategy<Value = Vec<(i64, Write)>> {
+    let write = prop_oneof![
         12 => single(),
-        1 => any::<bool>().prop_map(|listed| Wish::CloseSession { listed }),
-        2 => prop::collection::vec(single(), 0..4).prop_map(Wish::Multi),
+        1 => any::<bool>().prop_map(|listed| Write::CloseSession { listed }),
+        2 => prop::collection::vec(single(), 0..4).prop_map(Write::Multi),
     ];
-    prop::collection::vec((1..4i64, wish), 1..60)
+    prop::collection::vec((1..4i64, write), 1..60)
 }
 
 fn acl(n: u8) -> Vec<Acl> {
@@ -172,9 +172,9 @@ impl Model {
     }
 
     /// The transaction that the leader would make of a request, or `None` if it would refuse.
-    fn prepare(&self, session: i64, wish: &Wish) -> Option<Txn> {
-        match wish {
-            Wish::Create {
+    fn prepare(&self, session: i64, write: &Write) -> Option<Txn> {
+        match write {
+            Write::Create {
                 path,
                 data,
                 acl: n,
@@ -201,26 +201,26 @@ impl Model {
                     parent_cversion: parent.stat.cversion + 1,
                 }))
             }
-            Wish::Delete { path } => (self.0.contains_key(path) && self.children(path).is_empty())
+            Write::Delete { path } => (self.0.contains_key(path) && self.children(path).is_empty())
                 .then(|| Txn::Delete { path: path.clone() }),
-            Wish::SetData { path, data } => Some(Txn::SetData {
+            Write::SetData { path, data } => Some(Txn::SetData {
                 path: path.clone(),
                 data: data.clone().map(Bytes::from),
                 version: self.0.get(path)?.stat.version + 1,
             }),
-            Wish::SetAcl { path, acl: n } => Some(Txn::SetAcl {
+            Write::SetAcl { path, acl: n } => Some(Txn::SetAcl {
                 path: path.clone(),
                 acl: acl(*n).into(),
                 version: self.0.get(path)?.stat.aversion + 1,
             }),
-            Wish::CloseSession { listed } => Some(Txn::CloseSession {
+            Write::CloseSession { listed } => Some(Txn::CloseSession {
                 paths: listed.then(|| self.owned(session)),
             }),
-            Wish::Multi(wishes) => {
+            Write::Multi(writes) => {
                 let mut ahead = self.clone();
                 let mut txns = Vec::new();
-                for wish in wishes {
-                    let Some(txn) = ahead.prepare(session, wish) else {
+                for write in writes {
+                    let Some(txn) = ahead.prepare(session, write) else {
                         txns.push(Txn::Error { code: -1 });
                         break;
                     };
@@ -306,12 +306,12 @@ fn header(session: i64, zxid: i64, txn: &Txn) -> TxnHeader {
 }
 
 /// Turns a history into a log.
-fn log_of(history: &[(i64, Wish)]) -> Vec<(TxnHeader, Txn)> {
+fn log_of(history: &[(i64, Write)]) -> Vec<(TxnHeader, Txn)> {
     let mut model = Model::new();
     let mut log = Vec::new();
-    for (zxid, (session, wish)) in (1..).zip(history) {
+    for (zxid, (session, write)) in (1..).zip(history) {
         let txn = model
-            .prepare(*session, wish)
+            .prepare(*session, write)
             .unwrap_or(Txn::Error { code: -101 });
         let header = header(*session, zxid, &txn);
         model.apply(&header, &txn);

@@ -35,14 +35,14 @@ type Piece = io::Result<Option<Vec<u8>>>;
 impl SnapshotFeed {
     /// Begins a snapshot of what the replica holds now.
     pub(crate) fn begin(shared: Arc<Shared>) -> Self {
-        let ((wanted, wishes), (sender, pieces)) = (mpsc::channel(), unbounded_channel());
+        let ((wanted, requests), (sender, pieces)) = (mpsc::channel(), unbounded_channel());
         let source = Source {
             snapshot: Some(shared.begin_snapshot()),
             spool: None,
             is_hurried: shared.was_snapshot_overtaken.load(Ordering::Relaxed),
             shared,
         };
-        tokio::task::spawn_blocking(move || source.serve(&wishes, &sender));
+        tokio::task::spawn_blocking(move || source.serve(&requests, &sender));
         Self {
             wanted,
             pieces,
@@ -73,7 +73,7 @@ struct Source {
 }
 
 impl Source {
-    fn serve(mut self, wishes: &Receiver<()>, pieces: &UnboundedSender<Piece>) {
+    fn serve(mut self, requests: &Receiver<()>, pieces: &UnboundedSender<Piece>) {
         loop {
             let is_urgent = self
                 .snapshot
@@ -84,7 +84,7 @@ impl Source {
             } else {
                 LOOK_EVERY
             };
-            let read_ahead = match wishes.recv_timeout(pause) {
+            let read_ahead = match requests.recv_timeout(pause) {
                 Ok(()) => {
                     let piece = self.next();
                     let goes_on = matches!(piece, Ok(Some(_)));

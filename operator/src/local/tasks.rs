@@ -91,7 +91,7 @@ impl Tasks {
         (seed, Backup::of(task, answer))
     }
 
-    /// Ends both. Call it while the members run, so that the shipper gets its last piece.
+    /// Ends both. Call it while the members run, so that the shipper gets its last segment.
     pub(super) async fn stop_all(&mut self) {
         for Run { process, .. } in [&mut self.shipper, &mut self.seed] {
             process.end().await;

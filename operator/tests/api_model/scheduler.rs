@@ -58,7 +58,7 @@ impl World {
     }
 
     fn node_for(&self, key: &Key, pod: &Value) -> Result<String, String> {
-        let mut home = None;
+        let mut volume_node = None;
         for name in claims_of(pod) {
             let claim = self
                 .store
@@ -74,7 +74,7 @@ impl World {
             }
             let volume = claim["spec"]["volumeName"].as_str().unwrap_or_default();
             let volume = self.store.find(&Key::new("persistentvolumes", "", volume));
-            home = home.or(volume.and_then(|volume| place_of(volume)));
+            volume_node = volume_node.or(volume.and_then(|volume| place_of(volume)));
         }
         let free = self.nodes_open_to(pod);
         let refused = |why: &str| {
@@ -88,13 +88,19 @@ impl World {
         {
             return refused("Insufficient cpu");
         }
-        if let Some(home) = home {
-            let others = self.machines.keys().filter(|name| *name != home).count();
+        if let Some(volume_node) = volume_node {
+            let others = self
+                .machines
+                .keys()
+                .filter(|name| *name != volume_node)
+                .count();
             let others = format!("{others} node(s) had volume node affinity conflict");
-            return match self.machines.get(home) {
+            return match self.machines.get(volume_node) {
                 None => refused(&others),
                 Some(machine) if machine.full => refused(&format!("1 Insufficient cpu, {others}")),
-                Some(_) if free.iter().any(|name| *name == home) => Ok(home.to_owned()),
+                Some(_) if free.iter().any(|name| *name == volume_node) => {
+                    Ok(volume_node.to_owned())
+                }
                 Some(_) => refused(&format!("1 node(s) were unschedulable, {others}")),
             };
         }

@@ -7,7 +7,7 @@ use super::losses::delete_claim;
 use super::scenarios::{Scenario, Then, converge, scenario, someone, spec, then, voters};
 
 pub fn all() -> Vec<Scenario> {
-    [nodes(), farewells()].concat()
+    [nodes(), shutdowns()].concat()
 }
 
 /// The node of a member.
@@ -113,7 +113,7 @@ fn nodes() -> Vec<Scenario> {
 }
 
 /// Nodes that are drained, and a power failure of all nodes.
-fn farewells() -> Vec<Scenario> {
+fn shutdowns() -> Vec<Scenario> {
     vec![
         scenario(
             "nodes drained",

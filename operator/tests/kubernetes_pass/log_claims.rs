@@ -8,7 +8,7 @@ use super::host_names::Alone;
 use super::{begin, one_pass, step};
 
 #[tokio::test]
-async fn half_a_home_of_a_voter_does_not_keep_observers_from_joining() {
+async fn a_lone_claim_of_a_voter_does_not_keep_observers_from_joining() {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
         it["spec"]["voters"]["storage"] = json!({"log": {"size": "1Gi"}});
@@ -48,7 +48,7 @@ async fn half_a_home_of_a_voter_does_not_keep_observers_from_joining() {
 /// Observer 2 has just left, and somebody has changed a label to set its data aside. The claim is
 /// still read by its name, because the status lists the member.
 #[tokio::test]
-async fn a_claim_with_data_is_not_taken_for_half_a_home() {
+async fn a_claim_with_data_is_not_taken_for_an_unfinished_pair() {
     let (api, ctx) = begin();
     for _ in 0..2 {
         step(&api, &ctx, &mut Memory::default()).await;

@@ -26,7 +26,7 @@ fn nothing_at_all_is_a_new_ensemble_and_any_claim_is_not() {
 }
 
 #[test]
-fn the_first_members_are_made_until_each_has_a_home() {
+fn the_first_members_are_made_until_each_has_a_volume() {
     let mut scene = scene("");
     scene.check_plan(expect![[r#"
         set up a new ensemble: members 1, 2 and 3 as voters

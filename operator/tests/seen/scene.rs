@@ -300,7 +300,7 @@ fn words(observed: &Observed) -> String {
             }
         }
         if let Some(why) = &member.unrecoverable {
-            line.push_str(&format!(" condemned({why:?})"));
+            line.push_str(&format!(" unrecoverable({why:?})"));
         }
         if let Some(trouble) = &member.trouble {
             line.push_str(&format!("\n  {:?}: {trouble}", trouble.kind));

@@ -65,7 +65,7 @@ fn volumes_that_are_deleted_lost_or_damaged_condemn_their_member() {
     damaged.reports.remove(&ServerId(2));
     damaged.check(expect![[r#"
         1 voter Running founder
-        2 voter Failed founder condemned(StorageDamaged)
+        2 voter Failed founder unrecoverable(StorageDamaged)
           Volume: its data is damaged: log.1 is damaged at byte 7
         3 voter Running founder
     "#]]);
@@ -105,7 +105,7 @@ fn a_log_volume_belongs_to_its_member() {
     scene.claim_named("log", 4, json!({}));
     scene.check(expect![[r#"
         1 voter Stopped founder
-        2 voter Stopped founder condemned(VolumeDeleted)
+        2 voter Stopped founder unrecoverable(VolumeDeleted)
           Volume: its volume was deleted
         4 observer Stopped retired replaced
     "#]]);

@@ -62,7 +62,7 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
         | Reason::Certificates(Awaited::Members(_))
         | Reason::BackupUnknown(None)
         | Reason::Deleting(_)
-        | Reason::LastPiece
+        | Reason::LastSegment
         | Reason::Seeding
         | Reason::Sessions(_)
         | Reason::Turn(_)

@@ -268,7 +268,7 @@ pub enum Reason {
     /// A new ensemble has a backup with this history, and the manifest names another one.
     TwoBackups(Option<u32>),
     /// The shipper is ending.
-    LastPiece,
+    LastSegment,
     /// The first voter is being seeded.
     Seeding,
     /// Seeding fails for this reason.

@@ -1,4 +1,4 @@
-//! `spec.suspended`: the shipper ends with a last piece, and then all members stop together.
+//! `spec.suspended`: the shipper ends with a last segment, and then all members stop together.
 
 use super::{Reason, Step, Verdict, for_all};
 use crate::membership::ServerId;
@@ -27,7 +27,7 @@ pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdi
         return Verdict::Pass;
     }
     if observed.backup.task.is_ending() && !cluster.paused {
-        return Verdict::Wait(Reason::LastPiece);
+        return Verdict::Wait(Reason::LastSegment);
     }
     match stop(observed, |_, _| true) {
         Verdict::Pass => Verdict::Wait(Reason::Suspended),

@@ -89,7 +89,7 @@ pub struct Cluster {
     /// The needs of clients outside the cluster.
     #[serde(default, skip_serializing_if = "Outside::is_unset")]
     pub outside: Outside,
-    /// The wish to spread the clients evenly.
+    /// The request to spread the clients evenly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rebalance: Option<RebalanceSpec>,
     /// The continuous backup.

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 /// All watches of this process.
 #[derive(Clone, Debug, Default)]
-pub struct Watches(Arc<Mutex<BTreeMap<Watch, Standing>>>);
+pub struct Watches(Arc<Mutex<BTreeMap<Watch, WatchState>>>);
 
 /// Identifies a watch.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +22,7 @@ pub struct Watch {
 }
 
 #[derive(Debug, Default)]
-struct Standing {
+struct WatchState {
     /// True once everything has been read.
     read: bool,
     error: Option<(Instant, String)>,
@@ -31,14 +31,14 @@ struct Standing {
 impl Watches {
     /// Notes that a watch starts.
     pub(crate) fn begin(&self, watch: &Watch) {
-        self.lock().insert(watch.clone(), Standing::default());
+        self.lock().insert(watch.clone(), WatchState::default());
     }
 
     /// Notes that a watch has read everything.
     pub(crate) fn has_read(&self, watch: &Watch) {
         let error = None;
-        let standing = Standing { read: true, error };
-        self.lock().insert(watch.clone(), standing);
+        let state = WatchState { read: true, error };
+        self.lock().insert(watch.clone(), state);
     }
 
     /// Notes that a watch has failed and is being restarted.
@@ -49,14 +49,14 @@ impl Watches {
 
     /// All watches, each with its problem if it has one.
     pub fn all(&self) -> Vec<(Watch, Option<String>)> {
-        let trouble = |standing: &Standing| match &standing.error {
-            Some((at, words)) if !standing.read || at.elapsed() < SILENCE => Some(words.clone()),
-            None if !standing.read => Some("nothing has been read yet".into()),
+        let trouble = |state: &WatchState| match &state.error {
+            Some((at, words)) if !state.read || at.elapsed() < SILENCE => Some(words.clone()),
+            None if !state.read => Some("nothing has been read yet".into()),
             _ => None,
         };
         let watches = self.lock();
         let all = watches.iter();
-        all.map(|(watch, standing)| (watch.clone(), trouble(standing)))
+        all.map(|(watch, state)| (watch.clone(), trouble(state)))
             .collect()
     }
 
@@ -67,7 +67,7 @@ impl Watches {
             .collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Watch, Standing>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Watch, WatchState>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -102,12 +102,12 @@ impl TaskPods<'_> {
             .members
             .get(&id)
             .filter(|it| !it.retired && !it.lost_its_volume())?;
-        let mut mounts = self.home(id, [DATA, LOG])?;
+        let mut mounts = self.mounts_of(id, [DATA, LOG])?;
         let backup = cluster.backup.as_ref();
         let (from, from_log, login) = match source {
             Source::Member(from) if from == id => (DATA, Some(LOG), Login::default()),
             Source::Member(from) => {
-                mounts.extend(self.home(from, [FROM, FROM_LOG])?);
+                mounts.extend(self.mounts_of(from, [FROM, FROM_LOG])?);
                 (FROM, Some(FROM_LOG), Login::default())
             }
             Source::Own(own, ..) => {
@@ -141,7 +141,7 @@ impl TaskPods<'_> {
     }
 
     /// A member's volumes, to be mounted at these paths.
-    fn home(&self, id: ServerId, [data, log]: [&'static str; 2]) -> Option<Vec<Mount>> {
+    fn mounts_of(&self, id: ServerId, [data, log]: [&'static str; 2]) -> Option<Vec<Mount>> {
         let (name, member) = (&self.cluster.name, self.observed.members.get(&id)?);
         let own = self.cluster.with_log_volume(member.has_log_volume);
         let own_log = own.role(member.role).storage.log.as_ref();

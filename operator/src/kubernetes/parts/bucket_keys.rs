@@ -77,5 +77,5 @@ fn sources(pod: &Pod) -> (Vec<&String>, Vec<&String>) {
     (secrets.chain(more).collect(), config_maps.collect())
 }
 
-/// Leaves the rest of a minute for the old pod's last piece, and for the new pod's start.
+/// Leaves the rest of a minute for the old pod's last segment, and for the new pod's start.
 const ASK_EVERY: Duration = Duration::from_secs(20);

@@ -173,14 +173,14 @@ pub(crate) async fn note_started(
     id: ServerId,
 ) -> Result<(), BackendError> {
     let claim = cx.data_claim(id)?;
-    let (home, annotations) = (adoption::home(claim), claim.annotations());
-    if annotations.contains_key(names::STARTED) && annotations.get(names::HOME) == Some(&home) {
+    let (identity, annotations) = (adoption::identity(claim), claim.annotations());
+    if annotations.contains_key(names::STARTED) && annotations.get(names::HOME) == Some(&identity) {
         return Ok(());
     }
     let role = adoption::role(claim);
     let has_log = cluster.role(role).storage.log.is_some();
     let annotations = json!({
-        names::STARTED: "true", names::HOME: home, names::HAS_LOG: has_log.to_string(),
+        names::STARTED: "true", names::HOME: identity, names::HAS_LOG: has_log.to_string(),
     });
     annotate(cx, claim, annotations).await
 }
@@ -245,10 +245,10 @@ pub(crate) async fn patch_claim(
 
 async fn patch_claim_or_record<K: Namespaced>(
     cx: &EnsembleApi<'_>,
-    home: &K,
+    holder: &K,
     patch: &Value,
 ) -> Result<(), BackendError> {
-    let (name, api) = (&home.name_any(), cx.api::<K>());
+    let (name, api) = (&holder.name_any(), cx.api::<K>());
     let params = PatchParams::apply(names::FIELD_MANAGER);
     let patch = Patch::Merge(patch);
     let write = api.patch(name, &params, &patch);

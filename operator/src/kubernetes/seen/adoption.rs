@@ -61,7 +61,7 @@ pub(crate) fn earlier(
 
 /// Identifies a claim. This is written on the claim before its first pod starts; on a copy of the
 /// claim it no longer matches.
-pub(crate) fn home(claim: &PersistentVolumeClaim) -> String {
+pub(crate) fn identity(claim: &PersistentVolumeClaim) -> String {
     let namespace = claim.namespace().unwrap_or_default();
     format!("{namespace}/{}", claim.uid().unwrap_or_default())
 }
@@ -71,7 +71,8 @@ fn is_copy(ensemble: &ZooKeeperEnsemble, claim: &PersistentVolumeClaim) -> bool 
     let written = claim.annotations().get(names::HOME);
     let wanted = ensemble.spec.repair.adopt_claims_of.as_ref();
     let uid = claim.labels().get(names::ENSEMBLE_UID);
-    written.is_some_and(|written| *written != home(claim)) && (wanted.is_none() || wanted != uid)
+    written.is_some_and(|written| *written != identity(claim))
+        && (wanted.is_none() || wanted != uid)
 }
 
 /// True if an operator has made a pod, nobody owns it, and it runs on the member's own data. A pod
@@ -79,7 +80,7 @@ fn is_copy(ensemble: &ZooKeeperEnsemble, claim: &PersistentVolumeClaim) -> bool 
 pub(crate) fn is_orphan(pod: &Pod, data: Option<&PersistentVolumeClaim>) -> bool {
     pod.owner_references().is_empty()
         && pod.annotations().contains_key(names::TEMPLATE_HASH)
-        && data.is_some_and(|it| it.annotations().get(names::HOME) == Some(&home(it)))
+        && data.is_some_and(|it| it.annotations().get(names::HOME) == Some(&identity(it)))
 }
 
 /// Marks a member whose claim was replaced by a copy while its ensemble exists.
@@ -134,7 +135,7 @@ fn blocker(
         return None;
     }
     let written = claim.annotations().get(names::HOME);
-    let namespace = written.and_then(|home| home.split_once('/'));
+    let namespace = written.and_then(|identity| identity.split_once('/'));
     if namespace.map(|(namespace, _)| namespace) != Some(&cluster.namespace) {
         return Some(format!(
             "holds data of an ensemble {name} from another namespace, and would look for the members there; restore it there, or \

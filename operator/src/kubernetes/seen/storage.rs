@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
 
-use super::adoption::{home, is_log, role};
+use super::adoption::{identity, is_log, role};
 use super::{Contradiction, Parts};
 use crate::advice::{Advice, Cause, Remedy};
 use crate::kubernetes::objects::claim::order;
@@ -82,7 +82,9 @@ pub(crate) fn waits_for_wrong_volume(cluster: &Cluster, parts: &Parts<'_>) -> bo
     let may_hold_data = |claim: &PersistentVolumeClaim| {
         let (said, spec) = (claim.annotations(), claim.spec.as_ref());
         said.contains_key(names::VOTED)
-            || said.get(names::HOME).is_some_and(|it| *it != home(claim))
+            || said
+                .get(names::HOME)
+                .is_some_and(|it| *it != identity(claim))
             || spec.is_some_and(|it| {
                 it.data_source.is_some() || it.data_source_ref.is_some() || it.selector.is_some()
             })

@@ -93,7 +93,7 @@ fn proceed(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict
         .expect("only a recovery has this concern");
     match (record.phase, &record.serves_at) {
         (Phase::Stopping, _) if observed.backup.task.is_ending() => {
-            Verdict::Wait(Reason::LastPiece)
+            Verdict::Wait(Reason::LastSegment)
         }
         (Phase::Stopping, _) => {
             // The status drops fractions of a second.

@@ -230,7 +230,7 @@ fn give_back(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 /// holds up only the next seat.
 fn keep_volumes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let (cx, role) = (Move::of(cluster, observed), Role::Voter);
-    let home = |id: ServerId| match (cx.member(id), observed.seats.pods.get(&id)) {
+    let step_for = |id: ServerId| match (cx.member(id), observed.seats.pods.get(&id)) {
         (Some(it), _) if it.retired || it.lost_its_volume() || it.waits_for_wrong_volume => {
             cx.discard(id, it)
         }
@@ -244,7 +244,7 @@ fn keep_volumes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict 
         }
         _ => Verdict::Pass,
     };
-    first_step(cx.record.ids().map(home))
+    first_step(cx.record.ids().map(step_for))
 }
 
 fn keep_running(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
@@ -355,7 +355,7 @@ struct Move<'a> {
 impl<'a> Move<'a> {
     fn of(cluster: &'a Cluster, observed: &'a Observed) -> Self {
         let both = cluster.take_over.as_ref().zip(cluster.take_over_record());
-        let (wanted, record) = both.expect("the survey comes first");
+        let (wanted, record) = both.expect("the inspection comes first");
         let seats = &observed.seats;
         let is_ours = |id: &ServerId| {
             seats.pods.get(id).is_some_and(|it| *it != Occupant::Server)

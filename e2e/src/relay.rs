@@ -2,7 +2,7 @@
 //! loses the answers.
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
@@ -13,6 +13,8 @@ use anyhow::Result;
 use crate::config::loopback;
 
 const POLL: Duration = Duration::from_millis(5);
+/// The address of a deleted pod never answers, and must not hold up the next callers.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// State of a relay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,16 +45,22 @@ pub struct Relay {
 impl Relay {
     /// Starts a relay to a port on loopback.
     pub fn to(port: u16) -> Result<Self> {
-        let listener = TcpListener::bind(loopback(0))?;
+        Self::between(loopback(0), loopback(port))
+    }
+
+    /// Starts a relay on the address `own`, in the network namespace of this thread.
+    pub fn between(own: SocketAddr, server: SocketAddr) -> Result<Self> {
+        let listener = TcpListener::bind(own)?;
         listener.set_nonblocking(true)?;
         let relay = Self {
             port: listener.local_addr()?.port(),
-            to: Arc::new(port.into()),
+            to: Arc::new(server.port().into()),
             way: Arc::new(Mutex::new(Way::Open)),
             calls: Arc::default(),
         };
         let (to, way, calls) = (relay.to.clone(), relay.way.clone(), relay.calls.clone());
-        thread::spawn(move || accept(&listener, &to, &way, &calls));
+        let to = move || SocketAddr::new(server.ip(), to.load(Ordering::Relaxed));
+        thread::spawn(move || accept(&listener, to, &way, &calls));
         Ok(relay)
     }
 
@@ -96,7 +104,12 @@ fn passes(way: &Mutex<Way>) -> Way {
     }
 }
 
-fn accept(listener: &TcpListener, to: &AtomicU16, way: &Arc<Mutex<Way>>, calls: &AtomicUsize) {
+fn accept(
+    listener: &TcpListener,
+    to: impl Fn() -> SocketAddr,
+    way: &Arc<Mutex<Way>>,
+    calls: &AtomicUsize,
+) {
     while passes(way) != Way::Ended {
         let Ok((caller, _)) = listener.accept() else {
             thread::sleep(POLL);
@@ -104,7 +117,7 @@ fn accept(listener: &TcpListener, to: &AtomicU16, way: &Arc<Mutex<Way>>, calls: 
         };
         calls.fetch_add(1, Ordering::Relaxed);
         // If no server listens there, the caller's connection is closed.
-        if let Ok(server) = TcpStream::connect(loopback(to.load(Ordering::Relaxed))) {
+        if let Ok(server) = TcpStream::connect_timeout(&to(), CONNECT_TIMEOUT) {
             // An error means that one of the connections has already ended.
             let _ = carry_both(caller, server, way);
         }

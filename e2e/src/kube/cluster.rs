@@ -24,16 +24,16 @@ const POLL: Duration = Duration::from_millis(300);
 /// Longer than an API server needs to restart.
 const API_PAUSE: Duration = Duration::from_secs(60);
 
-/// The network of the project's cluster, as in `e2e/cluster/lib`.
-const NETWORK: &str = "/run/netns/zke2e";
+/// The network namespace of the project's cluster, as in `e2e/cluster/lib`.
+pub const NETWORK: &str = "zke2e";
 /// This machine's address in it.
 pub const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 245, 0, 1);
 
 /// Runs `work` in the network of the project's cluster, where it reaches Services, and where pods
 /// reach its servers.
-pub fn in_network(work: impl FnOnce() -> Result<()> + Send) -> Result<()> {
+pub fn in_network<T: Send>(work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
     let inside = || {
-        let network = File::open(NETWORK)?;
+        let network = File::open(format!("/run/netns/{NETWORK}"))?;
         move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))?;
         work()
     };

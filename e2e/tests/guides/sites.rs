@@ -1,14 +1,19 @@
 //! Follows `docs/guide/sites.md` with two operators that share no namespace, and changes home under
-//! the site's clients.
+//! the site's clients. The only way between them is a load balancer with the delay of `regions`.
 
-use std::time::Instant;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use e2e::conditions::{Conditions, SlowLink};
+use e2e::kube::bed::{self, Bed, Group};
+use e2e::kube::cluster::{CONTROL, Capability, NETWORK, in_network};
 use e2e::kube::ensemble::Ensemble;
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::Namespace;
 use e2e::kube::operator::{NAME, NAMESPACE, Operator};
 use e2e::needs;
+use e2e::relay::{Relay, Way};
 use e2e::report::say;
 use serde_json::{Value, json};
 
@@ -21,6 +26,9 @@ const PAGE: &str = "docs/guide/sites.md";
 #[test]
 fn on_the_cluster_a_site_serves_through_the_changes_of_its_home() -> Result<()> {
     needs::long()?;
+    needs::cluster(&[Capability::ReachHost])?;
+    let regions: Conditions = "regions".parse()?;
+    regions.provide()?;
     let (stage, mut terminal) = Stage::set("sites")?;
     let eu = Namespace::create(stage.operator.cluster, "eu")?;
     let apart = Apart::install(Operator::find()?, &stage.namespace, &eu)?;
@@ -37,8 +45,8 @@ fn on_the_cluster_a_site_serves_through_the_changes_of_its_home() -> Result<()> 
 
     let began = Instant::now();
     terminal.open(PAGE)?;
-    std::thread::scope(|scope| {
-        let balancer = scope.spawn(|| play_load_balancer(&stage.namespace));
+    let _balancer = std::thread::scope(|scope| {
+        let balancer = scope.spawn(|| play_load_balancer(&stage.namespace, regions));
         terminal.run("type: LoadBalancer")?;
         balancer.join().expect("it does not panic")
     })?;
@@ -49,8 +57,13 @@ fn on_the_cluster_a_site_serves_through_the_changes_of_its_home() -> Result<()> 
     shows(&terminal.run("--replicas=6")?, &["eu: InSync"])?;
 
     let load = Load::start(&eu, "load", &light(&site.connect()?))?;
+    let bed = Bed::start(&site, &real_clients(site.connect()?))?;
     change_home(&home, &load)?;
     change_ca(&home, &site, &mut terminal)?;
+    let table = bed.all_along()?;
+    say(format!("the site's real clients:{table}"));
+    ensure!(table.total().lost_nothing(), "they have lost something");
+    bed.finish()?;
     load.wait_progress(10, CHANGE)?;
     let verdict = load.finish(&home.addresses()?)?;
     ensure!(verdict.expired == 0, "sessions have ended");
@@ -70,18 +83,41 @@ fn on_the_cluster_a_site_serves_through_the_changes_of_its_home() -> Result<()> 
 fn light(connect: &str) -> Plan {
     Plan {
         writers: 2,
-        pace: std::time::Duration::from_millis(200),
+        pace: Duration::from_millis(200),
         ..Plan::steady(connect)
     }
 }
 
-/// The test's cluster has no load balancers, so the Service's own address stands in for one.
-fn play_load_balancer(home: &Namespace<'_>) -> Result<()> {
-    let address = home.wait("the Service", ["service", "demo-sites"], CHANGE, |it| {
-        it["spec"]["clusterIP"].as_str().map(str::to_owned)
+/// Two clients of each library.
+fn real_clients(hosts: String) -> bed::Plan {
+    let group = Group {
+        address: "connect",
+        hosts,
+        clients: 2,
+    };
+    bed::Plan {
+        groups: vec![group],
+        ..bed::Plan::default()
+    }
+}
+
+/// The test's cluster has no load balancers, so a relay outside its nodes stands in for one. Like
+/// NAT, it hides the caller, and drops idle connections.
+fn play_load_balancer(home: &Namespace<'_>, link: Conditions) -> Result<(Relay, SlowLink)> {
+    let service = home.wait("the Service", ["service", "demo-sites"], CHANGE, |it| {
+        let (ip, port) = (
+            it["spec"]["clusterIP"].as_str()?,
+            &it["spec"]["ports"][0]["port"],
+        );
+        format!("{ip}:{port}").parse::<SocketAddr>().ok()
     })?;
+    let port = service.port();
+    let relay = in_network(|| Relay::between((CONTROL, port).into(), service))?;
+    relay.set(Way::DropsIdle(Duration::from_secs(10)));
+    // Both sides of the relay have this port, so each direction is delayed once.
+    let link = SlowLink::start(link, NETWORK, [port..=port])?;
     let patch =
-        json!({"status": {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "Proxy"}]}}});
+        json!({"status": {"loadBalancer": {"ingress": [{"ip": CONTROL, "ipMode": "Proxy"}]}}});
     let patch = format!("--patch={patch}");
     home.kubectl(&[
         "patch",
@@ -89,8 +125,8 @@ fn play_load_balancer(home: &Namespace<'_>) -> Result<()> {
         "demo-sites",
         "--subresource=status",
         &patch,
-    ])
-    .map(drop)
+    ])?;
+    Ok((relay, link))
 }
 
 fn change_home(home: &Ensemble<'_>, load: &Load<'_>) -> Result<()> {

@@ -135,13 +135,11 @@ impl<'a> Bed<'a> {
     pub fn finish(self) -> Result<()> {
         let namespace = self.ensemble.namespace;
         namespace.kubectl(&["delete", "pods", &self.selector(), "--grace-period=1"])?;
-        let leader = self
-            .ensemble
-            .see()?
-            .leader()
-            .context("there is no leader")?;
-        let leader = format!("pod/{}", self.ensemble.pod(leader));
-        let forward = Forward::start(namespace, &leader, CLIENT_PORT)?;
+        let seen = self.ensemble.see()?;
+        // A site has no leader of its own.
+        let member = seen.leader().or_else(|| Some(seen.members().first()?.id));
+        let pod = self.ensemble.pod(member.context("there is no member")?);
+        let forward = Forward::start(namespace, &format!("pod/{pod}"), CLIENT_PORT)?;
         let mut client = Client::connect(forward.address, COMEBACK)?;
         let is_ephemeral = |node: &String| {
             let stem = node.rsplit_once('-').map(|(stem, _)| stem);

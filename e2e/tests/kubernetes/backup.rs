@@ -282,7 +282,7 @@ pub(crate) fn wait_backed_up(ensemble: &Ensemble<'_>) -> Result<()> {
     })
 }
 
-fn service(ensemble: &Ensemble<'_>) -> Result<SocketAddr> {
+pub(crate) fn service(ensemble: &Ensemble<'_>) -> Result<SocketAddr> {
     let ip = ensemble.namespace.kubectl(&[
         "get",
         "service",

@@ -1,7 +1,10 @@
 //! `helm upgrade` from each earlier release with its values, while clients write. A first attempt
 //! is rolled back halfway.
 
+mod way_back;
+
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -124,11 +127,7 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
     let load = Load::start(stage.namespace(), "load", &plan)?;
     let (began, connect) = (load.now_ms()?, ensemble.connect()?);
 
-    let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/../charts/zookeeper-operator");
-    let images = operator.settings()?;
-    let mut upgrade = vec!["upgrade", NAME, chart, "--reuse-values"];
-    upgrade.extend(images.iter().map(String::as_str));
-    helm(operator, &upgrade)?;
+    upgrade_chart(operator)?;
     wait_for_members(&ensemble, &new, 2)?;
     // Otherwise the rollout would end before the old operator is back.
     ensemble.patch(&json!({"updatePolicy": {"pause": true}}))?;
@@ -139,7 +138,7 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
     say("half of the rollout is taken back");
 
     let finish = || {
-        helm(operator, &upgrade)?;
+        upgrade_chart(operator)?;
         wait_for_members(&ensemble, &new, 4)?;
         ensemble.wait_at_rest(AT_REST).map(drop)
     };
@@ -198,14 +197,11 @@ fn install<'a>(stage: &'a Stage, release: &str, image: &str) -> Result<Ensemble<
         _ => OF_LATER,
     };
     let chart = releases::chart_with_images(release)?;
-    helm(stage.operator, &["uninstall", NAME, "--wait"])?;
-    stage.operator.kubectl(&["delete", "crd", KIND])?;
-    let values = format!(
-        "--set=image.repository=localhost/{NAME},image.tag={release},nodeImage={image},{value}"
-    );
-    helm(
+    install_chart(
         stage.operator,
-        &["install", NAME, &chart.to_string_lossy(), &values, "--wait"],
+        &chart,
+        release,
+        &format!("nodeImage={image},{value}"),
     )?;
     let more = format!("{spec}  storage: {{size: 1Gi, log: {{size: 1Gi}}}}\n");
     let manifest = Wanted {
@@ -221,6 +217,23 @@ fn install<'a>(stage: &'a Stage, release: &str, image: &str) -> Result<Ensemble<
     };
     ensemble.wait_at_rest(AT_REST)?;
     Ok(ensemble)
+}
+
+fn install_chart(operator: Operator, chart: &Path, release: &str, values: &str) -> Result<()> {
+    helm(operator, &["uninstall", NAME, "--wait"])?;
+    operator.kubectl(&["delete", "crd", KIND])?;
+    let values = format!("--set=image.repository=localhost/{NAME},image.tag={release},{values}");
+    let chart = chart.to_string_lossy();
+    helm(operator, &["install", NAME, &chart, &values, "--wait"]).map(drop)
+}
+
+/// Upgrades to this checkout's chart and images, and keeps all other values.
+fn upgrade_chart(operator: Operator) -> Result<()> {
+    let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/../charts/zookeeper-operator");
+    let images = operator.settings()?;
+    let mut upgrade = vec!["upgrade", NAME, chart, "--reuse-values"];
+    upgrade.extend(images.iter().map(String::as_str));
+    helm(operator, &upgrade).map(drop)
 }
 
 fn helm(operator: Operator, arguments: &[&str]) -> Result<String> {

@@ -189,6 +189,8 @@ mutants! {
     FullTreeRefusesAll,
     /// A runaway gets more of the reserve with each new session.
     NewSessionIsForgiven,
+    /// Runaways in some folders of a subtree can use up all of its share.
+    SubtreeIsNotSharedOut,
     /// A `multi` that finds no room blames its first operation.
     MultiBlamesFirst,
     /// The replay of a log does not compact the tree.
@@ -211,6 +213,7 @@ impl Mutant {
         Self::ExtraFieldsAreFree,
         Self::FullTreeRefusesAll,
         Self::NewSessionIsForgiven,
+        Self::SubtreeIsNotSharedOut,
         Self::MultiBlamesFirst,
     ];
 

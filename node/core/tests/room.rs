@@ -35,6 +35,11 @@ fn the_judge_finds_each_mutant() {
     use node_core::mutant::{Mutant, put_back};
     for mutant in Mutant::OF_ROOM {
         put_back(Some(*mutant));
+        // The histories have only one runaway folder in each subtree.
+        if *mutant == Mutant::SubtreeIsNotSharedOut {
+            assert!(!a_neighbour_of_three_runaways_has_room());
+            continue;
+        }
         let seed = (0..100).find(|seed| play(*seed).is_err());
         put_back(None);
         assert_eq!(seed.map(play), Some(Ok(())), "{mutant:?}");
@@ -43,6 +48,10 @@ fn the_judge_finds_each_mutant() {
 
 #[test]
 fn runaways_in_several_folders_leave_room_in_the_subtree_that_they_share() {
+    assert!(a_neighbour_of_three_runaways_has_room());
+}
+
+fn a_neighbour_of_three_runaways_has_room() -> bool {
     let mut world = World::new(0);
     let mut fits = |path: &str, bytes| {
         world.reconnect();
@@ -61,7 +70,7 @@ fn runaways_in_several_folders_leave_room_in_the_subtree_that_they_share() {
     for folder in &folders[1..4] {
         assert!((0..100_000).any(|n| !fits(&format!("{folder}/n{n}"), 100)));
     }
-    assert!(fits("/apps/billing/leader", 100));
+    fits("/apps/billing/leader", 100)
 }
 
 const LIMIT: usize = 4 << 20;

@@ -63,6 +63,9 @@ impl Balance {
 
     /// What is left of the reserve for the next narrower account.
     fn passes_on(self, divisor: usize, left: usize) -> usize {
+        if mutant!(SubtreeIsNotSharedOut) {
+            return left;
+        }
         self.share(divisor, left).saturating_sub(self.bytes) * divisor
     }
 }

@@ -75,7 +75,12 @@ fn run(args: &Args) -> Result<()> {
         conditions: conditions(args)?,
         ..Results::default()
     };
-    println!("{}", results.conditions);
+    // The legend is for the tables. A picture has only the conditions as its caption.
+    println!(
+        "{} nX dY: X connections, Y requests in flight on each. \
+         CPU and RSS MiB: all servers together. Never: not within {} s.",
+        results.conditions, args.deadline
+    );
     // This comes first, because the servers inherit the limit of open files.
     let clients = e2e::faults::storm::room_for(args.clients);
     for &part in args.selected_parts() {
@@ -148,9 +153,7 @@ fn conditions(args: &Args) -> Result<String> {
         servers => format!("Servers at {servers:?}, load from one thread"),
     };
     Ok(format!(
-        "{place}, 100 B of data; medians of {} rounds in turn; loads of {} s. \
-         nX dY: X connections, Y requests in flight on each. CPU and RSS MiB: all servers together. \
-         Never: not within {} s.",
-        args.rounds, args.seconds, args.deadline
+        "{place}, 100 B of data; medians of {} rounds in turn; loads of {} s.",
+        args.rounds, args.seconds
     ))
 }

@@ -17,6 +17,7 @@ pub mod generator;
 pub mod harness;
 pub mod histogram;
 pub mod kube;
+pub mod level;
 pub mod load;
 pub mod membership;
 pub mod mix;

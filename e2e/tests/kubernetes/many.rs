@@ -2,17 +2,15 @@
 //!
 //!     ZK_E2E_KUBERNETES=all cargo test -p e2e --test kubernetes fifty
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::kube::ensemble::{KIND, Seen, Wanted};
-use e2e::kube::operator::{CONTAINER, Operator, sum};
 use e2e::needs;
 use e2e::report::say;
-use serde_json::Value;
 
 use crate::Stage;
+use crate::cost::Cost;
 
 const ENSEMBLES: usize = 50;
 const MAX_WAIT: Duration = Duration::from_secs(900);
@@ -20,7 +18,7 @@ const MAX_WAIT: Duration = Duration::from_secs(900);
 const REST: Duration = Duration::from_secs(120);
 /// Maximum number of API calls per minute at rest. More would mean that the operator polls
 /// something.
-const CALLS_A_MINUTE_MAX: f64 = 120.0;
+pub(crate) const CALLS_A_MINUTE_MAX: f64 = 120.0;
 
 /// Settings for the smallest possible pods. They are probed less often, because fifty of them may
 /// share one machine.
@@ -83,67 +81,4 @@ fn fifty_ensembles_cost_next_to_nothing_at_rest() -> Result<()> {
         "{calls:.0} API calls per minute at rest"
     );
     stage.passed()
-}
-
-/// Resources that an operator has used so far.
-struct Cost {
-    at: Instant,
-    calls: f64,
-    by_call: BTreeMap<String, f64>,
-    all_calls: f64,
-    cpu_s: f64,
-    memory: f64,
-}
-
-impl Cost {
-    fn now(operator: Operator, pod: &str) -> Result<Self> {
-        let text = operator.metrics_of(pod)?;
-        let name = "zookeeper_operator_api_requests_total";
-        let lines = text.lines().filter(|line| line.starts_with(name));
-        let by_call = lines.filter_map(|line| {
-            let (series, value) = line.rsplit_once(' ')?;
-            Some((
-                series.trim_start_matches(name).to_owned(),
-                value.parse().ok()?,
-            ))
-        });
-        let by_call: BTreeMap<String, f64> = by_call.collect();
-        let server = operator.cluster.kubectl(&["get", "--raw", "/metrics"])?;
-        let all_calls = sum(&server, "apiserver_request_total", &[])
-            .context("the API server does not count its requests")?;
-        let found = operator
-            .pods()?
-            .into_iter()
-            .find(|other| other["metadata"]["name"] == *pod);
-        let found = found.context("the active operator's pod does not exist")?;
-        let node = text_of(&found["spec"]["nodeName"]);
-        let path = format!("/api/v1/nodes/{node}/proxy/metrics/resource");
-        let kubelet = operator.cluster.kubectl(&["get", "--raw", &path])?;
-        let labels = [("pod", pod), ("container", CONTAINER)];
-        let of_pod = |name: &str| {
-            let line = |line: &&str| {
-                line.starts_with(name)
-                    && labels
-                        .iter()
-                        .all(|(key, value)| line.contains(&format!("{key}=\"{value}\"")))
-            };
-            // "name{labels} VALUE TIMESTAMP"
-            let line = kubelet.lines().find(line)?;
-            line.rsplit(' ').nth(1)?.parse::<f64>().ok()
-        };
-        Ok(Self {
-            at: Instant::now(),
-            calls: by_call.values().sum(),
-            by_call,
-            all_calls,
-            cpu_s: of_pod("container_cpu_usage_seconds_total")
-                .context("the kubelet reports no CPU time")?,
-            memory: of_pod("container_memory_working_set_bytes")
-                .context("the kubelet reports no memory")?,
-        })
-    }
-}
-
-fn text_of(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

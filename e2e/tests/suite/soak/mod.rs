@@ -111,7 +111,7 @@ fn soak(conditions: Conditions, time: Duration) -> Result<()> {
     let served = of_applications(check::tree(members[0])?);
     site.stop()?;
     check_backup(&site.backup(), &served)?;
-    usage::ensure_level(&samples)?;
+    e2e::level::ensure_level(&usage::RESOURCES, &samples)?;
     let least = time.as_secs() * LEAST_SESSIONS_PER_MINUTE / 60;
     ensure!(sessions >= least, "only {sessions} sessions, not {least}");
     site.passed()

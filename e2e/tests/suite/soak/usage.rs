@@ -1,16 +1,15 @@
-//! Measures memory, open files and disk from outside a process, and judges whether they level off.
+//! Measures memory, open files and disk from outside a process.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
-use e2e::report::{median, say};
+use anyhow::{Context, Result};
+use e2e::level::Resource;
 
 /// Each resource with the growth that is noise: a percentage, and an amount on top.
-const RESOURCES: [Resource; 3] = [
+pub(super) const RESOURCES: [Resource; 3] = [
     // Between two thirds of the second act come 50,000 sessions, so this finds some tens of bytes
     // for each.
     Resource {
@@ -34,12 +33,6 @@ const RESOURCES: [Resource; 3] = [
 
 /// An amount of each of the [`RESOURCES`].
 pub(super) type Usage = [u64; RESOURCES.len()];
-
-struct Resource {
-    name: &'static str,
-    percent: u64,
-    amount: u64,
-}
 
 pub(super) struct Process {
     pub(super) name: String,
@@ -73,29 +66,6 @@ impl Process {
     }
 }
 
-/// Compares the median of the last third of each process's samples with that of the third before.
-/// The first third is its warm-up.
-pub(super) fn ensure_level(samples: &BTreeMap<&str, Vec<Usage>>) -> Result<()> {
-    let mut growing = Vec::new();
-    for (process, samples) in samples {
-        for (index, resource) in RESOURCES.iter().enumerate() {
-            let amounts = Vec::from_iter(samples.iter().map(|usage| usage[index]));
-            let third = |n: usize| {
-                median(&amounts[n * amounts.len() / 3..(n + 1) * amounts.len() / 3])
-                    .context("the run is too short to judge; raise ZK_E2E_SECONDS")
-            };
-            let (first, second, last) = (third(0)?, third(1)?, third(2)?);
-            let line = format!("{process}: {first}, {second}, {last} {}", resource.name);
-            say(&line);
-            if last > second + second * resource.percent / 100 + resource.amount {
-                growing.push(line);
-            }
-        }
-    }
-    ensure!(growing.is_empty(), "these do not level off: {growing:#?}");
-    Ok(())
-}
-
 fn kib_below(path: &Path) -> io::Result<u64> {
     let measured = fs::symlink_metadata(path).and_then(|file| match file.is_dir() {
         true => fs::read_dir(path)?.map(|it| kib_below(&it?.path())).sum(),
@@ -106,14 +76,4 @@ fn kib_below(path: &Path) -> io::Result<u64> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
         measured => measured,
     }
-}
-
-#[test]
-fn steady_growth_of_any_resource_fails_but_a_warm_up_and_a_peak_do_not() {
-    let judge =
-        |usage: fn(u64) -> Usage| ensure_level(&[("example", (0..90).map(usage).collect())].into());
-    assert!(judge(|n| [500 * n.min(30), if n == 80 { 99 } else { 30 }, 9000]).is_ok());
-    assert!(judge(|n| [10_000 + 100 * n, 30, 9000]).is_err());
-    assert!(judge(|n| [10_000, 30 + n / 3, 9000]).is_err());
-    assert!(judge(|n| [10_000, 30, 9000 + 300 * n]).is_err());
 }

@@ -9,7 +9,9 @@
 //! `ZK_E2E_MEMORY_SEEDS=3..4` chooses the histories. `node/core/tests/room.rs` judges who gets the
 //! reserves.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -65,13 +67,15 @@ fn the_kernel_spares_a_full_member_with_stalled_readers() -> Result<()> {
 fn the_judge_finds_each_mutant() -> Result<()> {
     needs::long()?;
     let _alone = crate::alone("memory histories with mutants");
-    for name in [
-        "ReplayLeavesHoles",
-        "AclsLeaveHoles",
-        "SnapshotWaitsForLink",
+    // A history takes a minute with a mutant, so one with the right steps is tried first.
+    for (name, likely) in [
+        ("ReplayLeavesHoles", 8),
+        ("AclsLeaveHoles", 7),
+        ("SnapshotWaitsForLink", 8),
     ] {
         let mutant = spec().binary(tools::mutant(name)?);
-        let seed = (0..50).find(|seed| play(*seed, &mutant, None).is_err());
+        let mut seeds = std::iter::once(likely).chain(0..50);
+        let seed = seeds.find(|seed| play(*seed, &mutant, None).is_err());
         play(
             seed.with_context(|| format!("{name} was not found"))?,
             &spec(),
@@ -111,6 +115,9 @@ enum Step {
     /// Deletes all but one of ten runs of this many nodes, and of the sessions.
     Thin(usize),
     CrashAll,
+    /// The same, as if no snapshot had been finished since the last clean-up began. Otherwise it
+    /// depends on the machine's speed whether a start ever replays deletes and a refill.
+    CrashWithLongLog,
     CrashLeader,
     /// A follower is away during the next step.
     Leave,
@@ -150,7 +157,7 @@ fn history(rng: &mut Rng) -> Vec<Step> {
         ];
         steps.extend(others.get(rng.usize(..6)));
     }
-    steps.push(Step::CrashAll);
+    steps.extend([Step::CrashAll, Step::CrashWithLongLog]);
     steps
 }
 
@@ -169,6 +176,7 @@ fn play_steps(steps: Vec<Step>, spec: &Spec, kernels_mib: Option<usize>) -> Resu
         nodes: Vec::new(),
         owners: Vec::new(),
         named: 0,
+        old_snapshots: BTreeMap::new(),
     };
     world.start_all()?;
     for step in steps {
@@ -188,6 +196,9 @@ struct World {
     nodes: Vec<(usize, usize)>,
     owners: Vec<Session>,
     named: usize,
+    /// The snapshots from before the last clean-up, of the servers that can start from them: they
+    /// have all of the log since, and as much memory.
+    old_snapshots: BTreeMap<u32, BTreeSet<PathBuf>>,
 }
 
 impl World {
@@ -206,8 +217,13 @@ impl World {
                 .servers
                 .iter_mut()
                 .try_for_each(Server::kill)?,
+            Step::CrashWithLongLog => self.crash_with_long_log()?,
             Step::CrashLeader => self.ensemble.server(leader).kill()?,
-            Step::Leave => return self.ensemble.server(leader % 3 + 1).kill(),
+            Step::Leave => {
+                let follower = leader % 3 + 1;
+                self.old_snapshots.remove(&follower);
+                return self.ensemble.server(follower).kill();
+            }
             Step::Replace => self.replace(leader)?,
             Step::Resize => self.resize()?,
         }
@@ -312,7 +328,9 @@ impl World {
 
     fn fill_with_locks(&mut self, bytes: usize) -> Result<()> {
         let lock = op::create("/lock-", vec![7; bytes], CreateMode::EphemeralSequential);
-        let address = self.ensemble.addresses()[0];
+        // A server that is away would pass for one that has no room for sessions.
+        let running = self.ensemble.servers.iter().find(|it| it.pid().is_some());
+        let address = running.context("no server runs")?.address();
         // It ends by itself only if the reserves do.
         for _ in 0..(self.mib << 20) / (90 * bytes) {
             let Ok(mut client) = Client::connect(address, SESSION) else {
@@ -391,7 +409,24 @@ impl World {
         self.ensemble.server(leader).check_alive()
     }
 
+    fn crash_with_long_log(&mut self) -> Result<()> {
+        self.ensemble.kill_all()?;
+        for (id, old) in &self.old_snapshots {
+            let all = snapshot_files(self.ensemble.server(*id))?;
+            // A server purges old files when the machine's disk is nearly full.
+            match all.is_disjoint(old) {
+                true => say(format!("LEFT OUT: server {id} has no old snapshot")),
+                false => all.difference(old).try_for_each(std::fs::remove_file)?,
+            }
+        }
+        Ok(())
+    }
+
     fn thin(&mut self, run: usize) -> Result<()> {
+        for server in &self.ensemble.servers {
+            self.old_snapshots
+                .insert(server.id, snapshot_files(server)?);
+        }
         let (mut client, stays) = (self.client()?, |at: usize| (at / run).is_multiple_of(10));
         let (kept, doomed): (Vec<_>, _) = self
             .nodes
@@ -422,6 +457,7 @@ impl World {
             Ok(line.context("mntr lacks zk_snap_count")?.to_owned())
         };
         let before = snapshots(self.ensemble.server(leader))?;
+        self.old_snapshots.remove(&id);
         let new = self.ensemble.server(id);
         new.kill()?;
         std::fs::remove_dir_all(new.data_dir().join("version-2"))?;
@@ -461,6 +497,7 @@ impl World {
         let bytes = fill_of(self.ensemble.server(1))?.bytes as usize;
         let fits = |mib: &usize| bytes < Budget::tightest(mib << 20).tree_limit();
         if self.is_resizable {
+            self.old_snapshots.clear();
             self.mib = LIMITS_MIB.into_iter().find(fits).unwrap_or(self.mib);
         }
         for id in 1..=3 {
@@ -478,6 +515,17 @@ fn allowed_at_rest(total: usize, fill: Fill) -> usize {
     let vacant = full.tree_limit().saturating_sub(fill.limit as usize) + full.slack();
     let budget = Budget::new(total, fill.bytes as usize);
     budget.tree + vacant + budget.of(Share::History) + 2 * budget.slack() + (8 << 20)
+}
+
+fn snapshot_files(server: &Server) -> Result<BTreeSet<PathBuf>> {
+    let mut found = BTreeSet::new();
+    for file in std::fs::read_dir(server.data_dir().join("version-2"))? {
+        let path = file?.path();
+        if path.file_stem().is_some_and(|it| it == "snapshot") {
+            found.insert(path);
+        }
+    }
+    Ok(found)
 }
 
 fn fill_of(server: &Server) -> Result<Fill> {

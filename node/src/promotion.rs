@@ -17,12 +17,12 @@ pub(crate) struct Promotion(Arc<AtomicBool>);
 
 impl Promotion {
     /// Replaces this process by a new start of its program, if the server has stopped for that.
-    pub(crate) fn start_again_if_ordered(self) -> anyhow::Result<()> {
+    pub(crate) fn start_again_if_ordered(self, program: restart::Program) -> anyhow::Result<()> {
         if !self.0.load(Ordering::Relaxed) {
             return Ok(());
         }
         logging::flush();
-        Err(restart::start_again(0))
+        Err(program.start_again(0))
             .context("cannot start again for the promotion; start this server yourself")
     }
 }

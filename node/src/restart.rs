@@ -3,6 +3,7 @@
 
 use std::io;
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
 use std::process::Command;
 
 use node_core::zxid::Zxid;
@@ -16,19 +17,30 @@ pub(crate) struct Diverged {
     pub(crate) mismatches: u64,
 }
 
-/// Replaces this process by a new start of its program. Returns only if that fails.
-///
-/// A repair is over before Prometheus has scraped the count of `mismatches`. So the new start goes
-/// on with it, and the alert fires.
-pub(crate) fn start_again(mismatches: u64) -> io::Error {
-    let exec = |program| {
-        Command::new(program)
-            .args(std::env::args_os().skip(1))
-            .env(MISMATCHES, mismatches.to_string())
-            .exec()
-    };
-    let (Ok(error) | Err(error)) = std::env::current_exe().map(exec);
-    error
+/// The path of this program, or the reason why it is unknown. Only a restart needs it.
+pub(crate) struct Program(io::Result<PathBuf>);
+
+impl Program {
+    /// Call this at the start. Once an upgrade has replaced the file, Linux reports a path that
+    /// does not exist.
+    pub(crate) fn find() -> Self {
+        Self(std::env::current_exe())
+    }
+
+    /// Replaces this process by a new start of its program. Returns only if that fails.
+    ///
+    /// A repair is over before Prometheus has scraped the count of `mismatches`. So the new start
+    /// goes on with it, and the alert fires.
+    pub(crate) fn start_again(self, mismatches: u64) -> io::Error {
+        let exec = |program| {
+            Command::new(program)
+                .args(std::env::args_os().skip(1))
+                .env(MISMATCHES, mismatches.to_string())
+                .exec()
+        };
+        let (Ok(error) | Err(error)) = self.0.map(exec);
+        error
+    }
 }
 
 /// The count that an earlier start of this process has passed on.

@@ -84,6 +84,7 @@ pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     let mut signals = Signals::listen()?;
     signals::survive_hangups()?;
     raise_open_files();
+    let program = restart::Program::find();
     let (ordered, promotion) = promotion::watch(call.zoo_cfg.clone());
     let (order, orders) = watch::channel(Order::Serve);
     tokio::spawn(async move {
@@ -98,12 +99,12 @@ pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     });
     let resolver = Arc::new(addresses::ask_the_system);
     let Err(error) = run(call, Arc::new(RealFiles), resolver, workers, orders.clone()).await else {
-        return promotion.start_again_if_ordered();
+        return promotion.start_again_if_ordered(program);
     };
     match error.downcast_ref::<Diverged>() {
         Some(diverged) if *orders.borrow() == Order::Serve => {
             logging::flush();
-            let failure = restart::start_again(diverged.mismatches);
+            let failure = program.start_again(diverged.mismatches);
             Err(error.context(format!(
                 "cannot start again ({failure}); start this server yourself"
             )))

@@ -4,7 +4,8 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
-use std::process::Stdio;
+use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -13,6 +14,7 @@ use e2e::needs;
 use e2e::operator::Operator;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
+use e2e::tools;
 use e2e::writers::{Writers, stop_and_check};
 use e2e::zke::Zke;
 use node_core::proto::data::Acl;
@@ -52,6 +54,37 @@ fn a_planned_promotion_loses_no_write_and_no_session() -> Result<()> {
         sites.passed()?;
     }
     Ok(())
+}
+
+#[test]
+fn members_start_and_are_promoted_after_their_programs_were_replaced() -> Result<()> {
+    let _beside = crate::beside("programs that are replaced while they run");
+    let folder = tempfile::tempdir_in(tools::work_dir()?)?;
+    let [operator, node] = ["operator", "node"].map(|name| folder.path().join(name));
+    let install = || {
+        for (from, to) in [(tools::operator()?, &operator), (tools::node()?, &node)] {
+            ensure!(
+                Command::new("install")
+                    .arg(from)
+                    .arg(to)
+                    .status()?
+                    .success()
+            );
+        }
+        Ok(())
+    };
+    install()?;
+    let mut sites = Sites::with_programs(Kind::Ours, &operator, &node)?;
+    sites.at_rest()?;
+    let pids = sites.standby.pids()?;
+
+    install()?;
+    let (code, words) = sites.promote(Sites::stop_source)?;
+    ensure!(code == Some(0), "{words}");
+    ensure!(sites.standby.pids()? == pids, "members have exited");
+    sites.edit(&json!({"observers": {"replicas": 1}, "tls": sites.spec["tls"]}))?;
+    sites.wait("an observer", |it| it["readyObservers"] == 1)?;
+    sites.passed()
 }
 
 #[test]
@@ -176,6 +209,10 @@ struct Sites {
 
 impl Sites {
     fn start(kind: Kind) -> Result<Self> {
+        Self::with_programs(kind, tools::operator()?, tools::node()?)
+    }
+
+    fn with_programs(kind: Kind, operator: &Path, node: &Path) -> Result<Self> {
         let source = Spec::new(kind, 3, 0)
             .setting(format!("reconfigEnabled={}", kind == Kind::Ours))
             .java(&["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]);
@@ -189,7 +226,8 @@ impl Sites {
             )
             .into();
         }
-        let standby = Operator::start_text(&manifest(&spec), Kind::Ours)?;
+        let mut standby = Operator::prepare(&manifest(&spec))?;
+        standby.run(operator, node, &[])?;
         let zke = Zke::default().with(&["-e", &standby.dir().to_string_lossy()]);
         Ok(Self {
             source,

@@ -237,12 +237,10 @@ fn tell(console: &mut Console, trouble: &mut Option<String>, words: String) {
 
 /// Finds the server's program.
 fn node_binary(given: Option<&Path>) -> Result<PathBuf, StartError> {
-    let found = match given {
-        Some(path) => server::named(path),
-        None => server::Places::of_this_process()
-            .map_err(BackendError::io("the path of this program"))?
-            .search(),
-    };
+    // Also for a given server: a suspended ensemble would ask for our own path too late.
+    let places =
+        server::Places::of_this_process().map_err(BackendError::io("the path of this program"))?;
+    let found = given.map_or_else(|| places.search(), server::named);
     found.map_err(|problem| StartError::Usage(vec![problem]))
 }
 

@@ -13,6 +13,7 @@ use crate::backend::BackendError;
 use crate::observed::Instance;
 
 use super::folders::MemberDir;
+use super::server;
 
 /// A member's process, or what is known about the last one.
 #[derive(Debug, Default)]
@@ -64,7 +65,10 @@ impl Process {
         log: &Path,
         stop_timeout: Duration,
     ) -> Result<(), BackendError> {
-        let failed = || BackendError::io(format!("starting {}", program.display()));
+        // The launcher runs first, so it is the file that a failed start lacks.
+        let launcher = command.as_std().get_program().display();
+        let what = format!("starting {} through {launcher}", program.display());
+        let failed = || BackendError::io(what.clone());
         let log = OpenOptions::new()
             .create(true)
             .append(true)
@@ -183,7 +187,7 @@ impl Process {
 
 /// This program with the hidden command that turns it into another.
 fn launcher(verb: &str, program: &Path) -> Result<Command, BackendError> {
-    let own = std::env::current_exe().map_err(BackendError::io("the path of this program"))?;
+    let own = server::own().map_err(BackendError::io("the path of this program"))?;
     let mut command = Command::new(own);
     command
         .arg(verb)

@@ -1,9 +1,18 @@
-//! Finds the server's program, and `zke`.
+//! Finds this program, the server's, and `zke`.
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use rustix::fs::{Access, access};
+
+/// This program's file, as of the first call. Once a build or an upgrade has replaced the file,
+/// Linux reports a path that does not exist.
+pub(super) fn own() -> std::io::Result<&'static Path> {
+    static FIRST: OnceLock<PathBuf> = OnceLock::new();
+    let path = std::env::current_exe()?;
+    Ok(FIRST.get_or_init(|| path))
+}
 
 /// The places in which the server is looked for, in this order.
 pub(super) struct Places {
@@ -19,7 +28,7 @@ pub(super) struct Places {
 impl Places {
     pub(super) fn of_this_process() -> std::io::Result<Self> {
         Ok(Self {
-            own: std::env::current_exe()?,
+            own: own()?.to_owned(),
             called: std::env::args_os().next().unwrap_or_default().into(),
             path: std::env::var_os("PATH").unwrap_or_default(),
         })
@@ -38,7 +47,8 @@ impl Places {
 
     /// Returns the first server that can be run, or says what to do.
     pub(super) fn search(&self) -> Result<PathBuf, String> {
-        self.find(NAME)            .ok_or_else(|| {
+        self.find(NAME)
+            .ok_or_else(|| {
                 format!(
                     "no server at {} or on PATH: copy {NAME} there from the release archive, \
                      install it from a clone (cargo install --locked --path node), or name it with --node-binary",

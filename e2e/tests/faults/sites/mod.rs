@@ -63,6 +63,11 @@ fn a_site_loses_no_write_and_no_session_to_changes_at_home() -> Result<()> {
             found.retain(|it| !it.starts_with("/zookeeper/config:"));
             ensure!(found.is_empty(), "{found:#?}");
         }
+        let site = &pair.site.operator;
+        for id in site.pids()?.keys() {
+            let log = std::fs::read_to_string(site.dir().join(format!("member-{id}/node.log")))?;
+            ensure!(!log.contains("leader -1"), "home has no id:\n{log}");
+        }
         Ok(())
     })
 }

@@ -121,8 +121,15 @@ impl Learner {
     fn upstream(&self) -> String {
         match self.relay {
             Some(id) => format!("observer master {id}"),
-            None if self.leader == HOME => "home".into(),
-            None => format!("leader {}", self.leader),
+            None => self.leader_name(),
+        }
+    }
+
+    /// The leader, for the log. A site does not know its id.
+    pub(super) fn leader_name(&self) -> String {
+        match self.leader {
+            HOME => "home".into(),
+            id => format!("leader {id}"),
         }
     }
 

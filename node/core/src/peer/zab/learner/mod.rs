@@ -306,7 +306,7 @@ impl Learner {
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Packet::Handover(successor) => {
                 cx.local.make_way_for(cx.now, successor);
-                let why = format!("leader {} hands over", self.leader);
+                let why = format!("{} hands over", self.leader_name());
                 Err(Leave::Look(LeaveCause::HandOver, why))
             }
             Packet::Sync => {
@@ -448,7 +448,7 @@ impl Learner {
         if !proposal.zxid.follows(last) {
             return Err(Leave::Look(
                 LeaveCause::Protocol,
-                format!("leader {} sent {} after {last}", self.leader, proposal.zxid),
+                format!("{} sent {} after {last}", self.leader_name(), proposal.zxid),
             ));
         }
         if let Some(config) = super::reconfig(&proposal).map_err(Leave::protocol)? {
@@ -487,8 +487,8 @@ impl Learner {
                 return Err(Leave::Look(
                     LeaveCause::Protocol,
                     format!(
-                        "leader {} committed {zxid} before it was proposed",
-                        self.leader
+                        "{} committed {zxid} before it was proposed",
+                        self.leader_name()
                     ),
                 ));
             }
@@ -589,10 +589,10 @@ impl Learner {
     }
 
     fn unexpected(&self, packet: &Packet) -> Leave {
-        let (leader, state) = (self.leader, &self.state);
+        let (leader, state) = (self.leader_name(), &self.state);
         Leave::Look(
             LeaveCause::Protocol,
-            format!("leader {leader} sent {packet:?} in {state:?}"),
+            format!("{leader} sent {packet:?} in {state:?}"),
         )
     }
 

@@ -137,8 +137,8 @@ impl Learner {
             return Err(Leave::Look(
                 LeaveCause::LaterEpoch,
                 format!(
-                    "leader {} has epoch {epoch}, but this server has promised {accepted}",
-                    self.leader
+                    "{} has epoch {epoch}, but this server has promised {accepted}",
+                    self.leader_name()
                 ),
             ));
         }
@@ -185,8 +185,8 @@ impl Learner {
             return Err(Leave::Look(
                 LeaveCause::Protocol,
                 format!(
-                    "leader {} wants to truncate {} to {to}",
-                    self.leader,
+                    "{} wants to truncate {} to {to}",
+                    self.leader_name(),
                     cx.local.history.last()
                 ),
             ));

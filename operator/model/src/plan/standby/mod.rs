@@ -116,7 +116,7 @@ pub(super) fn settle(cluster: &Cluster, world: &mut Observed) {
 fn record(observed: &Observed) -> &FollowStatus {
     &observed
         .standby()
-        .expect("only a standby has these concerns")
+        .expect("these rules run only for a standby")
         .record
 }
 

@@ -4,9 +4,9 @@
 //! from the programs of the tests' images.
 
 mod arm;
-mod deploy;
+pub(crate) mod deploy;
 mod production;
-mod registry;
+pub(crate) mod registry;
 
 use std::collections::BTreeSet;
 use std::env::consts::ARCH;
@@ -431,7 +431,7 @@ for program in zookeeper-node zookeeper-operator zke; do
 done"#;
 
 /// Skopeo's permission to use a registry without TLS.
-const TRUST_REGISTRY: &str = r#"mkdir -p ~/.config/containers
+pub(crate) const TRUST_REGISTRY: &str = r#"mkdir -p ~/.config/containers
 echo '{"default": [{"type": "insecureAcceptAnything"}]}' > ~/.config/containers/policy.json
 echo 'registry = [{location = "REGISTRY", insecure = true}]' > ~/.config/containers/registries.conf"#;
 

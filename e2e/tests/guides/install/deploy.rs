@@ -62,7 +62,7 @@ fn on_the_cluster_it_asks_first_and_can_be_repeated() -> Result<()> {
 
 /// A cluster without the operator, a registry, and a terminal in which `./deploy` takes the test's
 /// namespace.
-fn prepare(name: &str, access: Access) -> Result<(Stage, Terminal)> {
+pub(crate) fn prepare(name: &str, access: Access) -> Result<(Stage, Terminal)> {
     needs::cluster(&[Capability::ReachHost])?;
     needs::helm()?;
     let (stage, mut terminal) = Stage::set_in(name, Network::Cluster)?;
@@ -93,7 +93,7 @@ fn takes_a_write(stage: &Stage, terminal: &mut Terminal) -> Result<()> {
 }
 
 /// The other tests expect the operator with the tests' images.
-fn finish(stage: Stage, mut terminal: Terminal) -> Result<()> {
+pub(crate) fn finish(stage: Stage, mut terminal: Terminal) -> Result<()> {
     terminal.shell(&format!("kubectl delete zke --all; {UNINSTALL}"))?;
     stage.operator.install()?;
     stage.passed(terminal)

@@ -14,7 +14,7 @@ const HASH: &str = "$2b$04$KX3YLtxC1djDBr9.GXg8SOuL9ievJEh.vLqj4aqpecKl6UGz8p5DC
 
 /// Who may push and pull.
 #[derive(Clone, Copy)]
-pub(super) enum Access {
+pub(crate) enum Access {
     Open,
     /// Only [`USER`].
     Login,

@@ -44,9 +44,11 @@ pub(crate) fn slowest_answer(client: &mut Client, time: Duration) -> Duration {
 /// Each request takes its time. The others must hear their leader in between.
 #[test]
 fn a_leader_with_many_large_requests_is_heard_by_its_followers() {
-    const CLIENTS: usize = 25;
-    const NODES: usize = 10_000;
-    let ensemble = Ensemble::start(3);
+    // Together they take much longer than a leader may be silent. A single one cannot be divided,
+    // so it must take much less, also without optimization on a busy machine.
+    const CLIENTS: usize = 250;
+    const NODES: usize = 1_000;
+    let ensemble = Ensemble::start_with(3, "maxClientCnxns=0\n");
     let leader = ensemble.leader().unwrap();
     let epoch = |id| {
         let answer = ensemble.ask(id, "srvr");

@@ -65,6 +65,11 @@ impl Story {
             }
             self.wait().await?;
         }
+        // The operator leaves the StatefulSet alone while it has no seat of it. Whoever scales it
+        // at such a time must follow the advice.
+        if self.sim.world.lock().says("make both the same") {
+            self.act(|world| scale(world, SEATS));
+        }
         self.act(finish);
         self.end().await?;
         self.act(upgrade_chart);

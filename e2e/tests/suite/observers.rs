@@ -95,6 +95,9 @@ impl Kazoo {
             .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/bed/kazoo_clients.py"))
             .args([&hosts.join(","), &CLIENTS.to_string(), "/kazoo"])
             .arg(operator.dir().join("tls/client"))
+            // Kazoo parses all of the system's CAs for each address that it tries. With a hundred
+            // dead addresses, clients that share two cores spend their sessions' time on that.
+            .env("SSL_CERT_FILE", "/dev/null")
             .stdout(File::create(&log)?)
             .stderr(File::create(log.with_file_name("kazoo-errors.txt"))?)
             .spawn()?;

@@ -99,7 +99,9 @@ fn a_probe_finds_settings_that_no_word_tells() -> Result<()> {
             Kind::Apache => plain.clone().java(&flags),
             Kind::Ours => plain.clone().setting(limit).setting(&logins),
         };
+        // Apache's newest servers offer no DIGEST-MD5 in FIPS mode, which is their default.
         let tuned = tuned
+            .setting("fips-mode=false")
             .setting("authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider");
         for (spec, largest, has_sasl) in [(tuned, "10485760", true), (plain, "1048576", false)] {
             let ensemble = Ensemble::start(&spec)?;

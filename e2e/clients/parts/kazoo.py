@@ -2,10 +2,12 @@
 
 import contextlib
 import os
+import re
 import shlex
 import signal
 import subprocess
 from collections import Counter
+from pathlib import Path
 from xml.etree import ElementTree
 
 import tools
@@ -33,7 +35,7 @@ def suite(kind, folder):
     with Kdc(folder / "kdc", "KAZOOTEST.ORG", {"server": "zookeeper/127.0.0.1", "client": "client"}) as kdc:
         environment = {name: value for name, value in kdc.environment.items() if not name.startswith("ZOOKEEPER_")}
         environment |= {"CI": "true", "KRB5_TEST_ENV": str(kdc.folder), "TMPDIR": str(folder), "PYTHONPATH": str(tools.PROGRAMS),
-                        "ZOOKEEPER_VERSION": tools.APACHE_VERSION, "ZOOKEEPER_PORT_OFFSET": str(free_ports(30))}
+                        "ZOOKEEPER_VERSION": version(kind), "ZOOKEEPER_PORT_OFFSET": str(free_ports(30))}
         if kind == OURS:
             environment |= {name: str(tools.node(name)) for name in ("ZOOKEEPER_NODE", "ZOOKEEPER_NODE_KERBEROS")}
             environment["ZOOKEEPER_CLASSPATH"] = "unused"
@@ -50,6 +52,17 @@ def suite(kind, folder):
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(pytest.pid, signal.SIGKILL)
     return dict(map(outcome, ElementTree.parse(folder / "results.xml").iter("testcase")))
+
+
+def version(kind: str) -> str:
+    """What the suite must find in `envi`. Ours follows Apache's advisories, so it can be ahead of the release that we compare with."""
+    if kind != OURS:
+        return tools.APACHE_VERSION
+    page = Path(__file__).resolve().parents[3] / "docs/reference/advisories.md"
+    promised = re.search(r"`([0-9.]+)-zookeeper-node-", page.read_text(encoding="utf-8"))
+    if not promised:
+        raise RuntimeError(f"{page} does not name the version that the server announces")
+    return promised[1]
 
 
 def outcome(test):

@@ -39,7 +39,7 @@ spec:
             - {name: ALLOW_ANONYMOUS_LOGIN, value: "yes"}
             - {name: ZOO_HEAP_SIZE, value: "1024"}
             - {name: ZOO_LOG_LEVEL, value: INFO}
-            - {name: JVMFLAGS, value: -Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=0}
+            - {name: JVMFLAGS, value: -Dsun.net.inetaddr.ttl=1}
           readinessProbe:
             exec: {command: [/bin/bash, -ec, ZOO_HC_TIMEOUT=3 /opt/bitnami/scripts/zookeeper/healthcheck.sh]}
             periodSeconds: 3

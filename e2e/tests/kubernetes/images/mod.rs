@@ -52,13 +52,14 @@ fn there_and_back(tag: &str, source: &str, user: u64, manifest: &str) -> Result<
         check_pods(&namespace, program, user)
     };
     roll(&["install", "zk", &folder, "--set", &apache], "java")?;
-    // As in the guide. Java's cache is short here.
+    // As in the guide, but shorter: Java keeps an address for a second here. It keeps a failed
+    // lookup for ten, which no system property overrides, and Apache dials the old pod meanwhile.
     namespace.kubectl(&[
         "patch",
         "statefulset",
         "zk",
         "-p",
-        "spec: {minReadySeconds: 8}",
+        "spec: {minReadySeconds: 15}",
     ])?;
     let members = [0, 1, 2].map(|n| format!("zk-{n}.{domain}:2181"));
     let plan = Plan {
@@ -80,7 +81,7 @@ fn there_and_back(tag: &str, source: &str, user: u64, manifest: &str) -> Result<
         say(format!("the longest pause was {pause:?}"));
         let set = namespace.get("statefulset", "zk")?.unwrap_or_default();
         ensure!(
-            set["spec"]["minReadySeconds"] == 8,
+            set["spec"]["minReadySeconds"] == 15,
             "Helm has undone the patch"
         );
         ensure!(pause < PAUSE_MAX, "no writes for {pause:?}");

@@ -26,7 +26,7 @@ spec:
             - {name: ZOO_STANDALONE_ENABLED, value: "false"}
             - {name: ZOO_4LW_COMMANDS_WHITELIST, value: "*"}
             - {name: ZOO_CFG_EXTRA, value: snapCount=5000 preAllocSize=1024}
-            - {name: JVMFLAGS, value: -Xmx256m -Djute.maxbuffer=4000000 -Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=0}
+            - {name: JVMFLAGS, value: -Xmx256m -Djute.maxbuffer=4000000 -Dsun.net.inetaddr.ttl=1}
           readinessProbe:
             exec: {command: [zkServer.sh, status]}
             periodSeconds: 3

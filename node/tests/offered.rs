@@ -27,7 +27,7 @@ fn all_that_a_release_has_offered_is_there() {
     let program = env!("CARGO_BIN_EXE_zookeeper-node");
     offers::check(
         program.as_ref(),
-        concat!(env!("CARGO_MANIFEST_DIR"), "/src").as_ref(),
+        &[concat!(env!("CARGO_MANIFEST_DIR"), "/src")],
         all,
     )
     .unwrap();

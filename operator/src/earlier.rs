@@ -13,8 +13,9 @@ pub mod status {
     pub use operator_model::status::{LastPass as Vigil, *};
 }
 
-pub(crate) mod observed {
-    pub use operator_model::observed::{UpdateSlot as Turn, *};
+/// Everything that the planner needs to know, and the questions to the members.
+pub mod observed {
+    pub use operator_reconcile::observed::{UpdateSlot as Turn, *};
 
     /// The state of an ensemble's certificates.
     pub mod certificates {

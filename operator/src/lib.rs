@@ -1,30 +1,19 @@
 //! The operator: keeps ZooKeeper ensembles as their manifests describe them.
 //!
-//! `validate → gather → resolve → plan → status → execute`. Only `gather` and `execute` touch the
-//! world, through a [`backend`]; everything between them is a pure function of what was read.
+//! This crate runs members as pods, and [`local`] as processes. Both are backends of the same
+//! [`reconcile`].
 
-pub use earlier::{certificates, status};
+pub use earlier::{certificates, observed, status};
+pub use operator_local as local;
 pub use operator_model::{advice, crd, membership, plan, resolve, stage, tenant, wanted};
+pub use operator_reconcile::{backend, contact, monitor, move_leader, reconcile, reconfigure};
 
-pub mod observed;
-
-pub mod backend;
-pub mod reconcile;
-
-pub mod monitor;
-
-pub mod contact;
 pub mod kubernetes;
-pub mod local;
-pub mod move_leader;
-pub mod reconfigure;
 
 pub mod check;
 pub mod permissions;
 
 mod earlier;
-mod shed;
-mod signals;
 
 use std::io::Read as _;
 use std::path::Path;

@@ -3,7 +3,7 @@
 use std::io::{IsTerminal as _, Write as _};
 use std::net::SocketAddr;
 use std::num::NonZeroU16;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use operator::kubernetes::api::traffic::DEFAULT_RATE;
 use operator::kubernetes::context::Crash;
 use operator::kubernetes::objects::names::domain_in;
 use operator::kubernetes::run;
-use operator::local::{self, StartError};
+use operator::local;
 use tracing_subscriber::EnvFilter;
 
 /// Keeps ZooKeeper ensembles as their manifests describe them.
@@ -34,7 +34,7 @@ enum Command {
     /// Applies every edit of FILE: members join, leave and restart one by one while clients stay
     /// connected. On a terminal a live table shows the members; elsewhere every change is printed
     /// as a line. The data is kept for the next start.
-    #[command(after_help = LOCAL_HELP)]
+    #[command(after_help = local::HELP)]
     Local(local::Options),
     /// Manage the ensembles of a Kubernetes cluster.
     ///
@@ -97,21 +97,8 @@ enum Command {
         #[arg(long, value_name = "S", default_value_t = 180, value_parser = clap::value_parser!(u64).range(1..=3600))]
         timeout_s: u64,
     },
-    /// Become a member's server, which dies with the operator.
-    #[command(hide = true)]
-    Launch {
-        parent: i32,
-        node: PathBuf,
-        zoo_cfg: PathBuf,
-    },
-    /// Become another program, which dies with the operator.
-    #[command(hide = true)]
-    LaunchTask {
-        parent: i32,
-        program: PathBuf,
-        #[arg(last = true)]
-        args: Vec<String>,
-    },
+    #[command(flatten)]
+    Launch(local::Launch),
 }
 
 #[derive(Args)]
@@ -208,7 +195,7 @@ enum LogFormat {
 
 fn main() -> ExitCode {
     match Call::parse().command {
-        Command::Local(options) => run_local(options),
+        Command::Local(options) => local::main(env!("CARGO_BIN_NAME"), options),
         Command::Run(call) => run_kubernetes(*call),
         Command::Crd { all: false } => print(&operator::crd::crd_yaml()),
         Command::Crd { all: true } => print(
@@ -238,43 +225,7 @@ fn main() -> ExitCode {
             storage_size,
             timeout: Duration::from_secs(timeout_s),
         }),
-        Command::Launch {
-            parent,
-            node,
-            zoo_cfg,
-        } => cannot_run(&node, &local::launch(parent, &node, &zoo_cfg)),
-        Command::LaunchTask {
-            parent,
-            program,
-            args,
-        } => cannot_run(&program, &local::launch_task(parent, &program, &args)),
-    }
-}
-
-fn cannot_run(program: &Path, error: &std::io::Error) -> ExitCode {
-    eprintln!("cannot run {}: {error}", program.display());
-    ExitCode::FAILURE
-}
-
-fn run_local(options: local::Options) -> ExitCode {
-    // One thread: the system ties a member's life to the thread that started it.
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build();
-    let outcome = match runtime {
-        Ok(runtime) => runtime.block_on(local::run(options)),
-        Err(error) => {
-            eprintln!("zookeeper-operator: cannot start: {error}");
-            return ExitCode::FAILURE;
-        }
-    };
-    match outcome {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(StartError::Usage(problems)) => wrong(&problems),
-        Err(error @ StartError::Backend(_)) => {
-            eprintln!("zookeeper-operator: {error}");
-            ExitCode::FAILURE
-        }
+        Command::Launch(launch) => launch.exec(),
     }
 }
 
@@ -429,17 +380,3 @@ Examples:
   zookeeper-operator run --namespace team-a --namespace team-b --node-image registry.example/zookeeper-node:1.0
 
 If nothing happens, kubectl describe zookeeperensemble NAME shows the plan, the conditions and the events.";
-
-const LOCAL_HELP: &str = "\
-DIR holds status.yaml (the object with its status: members, leader, conditions, plan) and a folder member-N for each
-member with its zoo.cfg, its data, and its log in node.log. With spec.tls, clients find their certificates in tls/client.
-
-A manifest to start with:
-  apiVersion: zookeeper.ensemble.dev/v1alpha1
-  kind: ZooKeeperEnsemble
-  metadata: {name: demo}
-  spec:
-    voters: {replicas: 3}
-    observers: {replicas: 2}
-
-Connect any ZooKeeper client to the connect string that is printed. Ctrl-C stops all members.";

@@ -1,5 +1,7 @@
 //! Compares the operator and its chart with the record of what releases offer, in `.ci/offers`.
 
+use std::path::Path;
+
 use operator::monitor::{Monitor, ensemble_metrics};
 use operator::status::Now;
 use serde_json::Value;
@@ -25,9 +27,10 @@ fn all_that_a_release_has_offered_is_there() {
         }
     }
     let program = env!("CARGO_BIN_EXE_zookeeper-operator");
+    let sources = ["src", "local/src", "reconcile/src"];
     offers::check(
         program.as_ref(),
-        concat!(env!("CARGO_MANIFEST_DIR"), "/src").as_ref(),
+        &sources.map(|it| Path::new(env!("CARGO_MANIFEST_DIR")).join(it)),
         all,
     )
     .unwrap();

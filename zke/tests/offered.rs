@@ -18,7 +18,7 @@ fn all_that_a_release_has_offered_is_there() {
         .map(|name| format!("metric {name}"));
     offers::check(
         ZKE.as_ref(),
-        concat!(env!("CARGO_MANIFEST_DIR"), "/src").as_ref(),
+        &[concat!(env!("CARGO_MANIFEST_DIR"), "/src")],
         names.collect(),
     )
     .unwrap();

@@ -12,10 +12,12 @@ use std::{fs, io};
 
 /// Panics if a program differs from its record. It offers its commands and flags, the routes in its
 /// `sources`, and `more`.
-pub fn check(program: &Path, sources: &Path, more: Vec<String>) -> io::Result<()> {
+pub fn check(program: &Path, sources: &[impl AsRef<Path>], more: Vec<String>) -> io::Result<()> {
     let mut offered = BTreeSet::from_iter(more);
     add_commands(program, &[], &mut offered)?;
-    add_routes(sources, &mut offered)?;
+    for folder in sources {
+        add_routes(folder.as_ref(), &mut offered)?;
+    }
     let folder =
         Path::new(env!("CARGO_MANIFEST_DIR")).join(program.file_name().unwrap_or_default());
     let current = folder.join(concat!(env!("CARGO_PKG_VERSION"), ".txt"));

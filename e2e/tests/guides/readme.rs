@@ -17,6 +17,11 @@ fn the_first_command_serves_and_a_write_outlives_the_leader() -> Result<()> {
     terminal.shell(
         r#"cargo() { :; }; mkdir target; ln -s ../../bin target/debug; ln -s "$REPOSITORY/examples" ."#,
     )?;
+    // The tests get only the programs that ship. `e2e/first-command` builds and runs this one.
+    terminal.replace(
+        "zookeeper-local examples",
+        "zookeeper-operator local examples",
+    );
     terminal.open("README.md")?;
     terminal.start("cargo build")?;
     let before = serving(&terminal, 3, 2)?;

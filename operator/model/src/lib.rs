@@ -1,6 +1,12 @@
 //! The pure part of the operator: manifest, observed state, plan and status. It opens no socket and
 //! no file.
 
+// The macros of `kube-derive` name `::kube::core` and `::kube::KubeSchema`. The crate `kube` would
+// bring the whole client along, which `local` does not need, so this one stands in for it.
+extern crate self as kube;
+use kube_core as core;
+use kube_derive::KubeSchema;
+
 pub mod advice;
 pub mod crd;
 pub mod membership;

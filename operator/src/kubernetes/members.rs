@@ -94,7 +94,7 @@ pub trait Members {
         super_password: &str,
         order: Shed,
     ) -> impl Future<Output = Result<(), String>> {
-        crate::shed::one(contact, super_password, order)
+        operator_reconcile::shed::one(contact, super_password, order)
     }
 
     /// Changes the membership through the first of `contacts` that accepts a session.

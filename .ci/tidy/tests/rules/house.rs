@@ -17,7 +17,9 @@ const CRATES: &[&str] = &[
     "node/storage/src",
     "node/wire/src",
     "node/zoo/src",
+    "operator/local/src",
     "operator/model/src",
+    "operator/reconcile/src",
     "operator/src",
     "zke/src",
 ];
@@ -100,7 +102,7 @@ fn the_pictures_show_the_imports() {
         "node/core/src",
         "node/src",
         "operator/model/src",
-        "operator/src",
+        "operator/reconcile/src",
     ] {
         let head = format!("```text\n{folder}\n");
         let start = text.find(&head).unwrap() + head.len();

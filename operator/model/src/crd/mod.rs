@@ -27,7 +27,7 @@ pub mod tls;
 
 use std::sync::OnceLock;
 
-use kube::CustomResourceExt;
+use kube_core::CustomResourceExt;
 
 pub use setting::Setting;
 pub use spec::{ObserversSpec, StorageSpec, VotersSpec, ZooKeeperEnsemble, ZooKeeperEnsembleSpec};

@@ -3,7 +3,7 @@
 // KubeSchema copies each struct into a function, where `pub` reaches nothing.
 #![allow(unreachable_pub)]
 
-use kube::KubeSchema;
+use kube_derive::KubeSchema;
 use serde::{Deserialize, Serialize};
 
 /// SASL for clients: DIGEST-MD5, or Kerberos.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec};
 use k8s_openapi::api::core::v1::Container;
-use kube::ResourceExt;
+use kube_core::ResourceExt;
 use zoo::network::is_wildcard;
 
 use super::backup::Task;

@@ -15,7 +15,7 @@ use crate::backend::Class;
 use crate::crd::ZooKeeperEnsemble;
 use crate::monitor::Monitor;
 use crate::monitor::metrics::Metrics;
-use crate::signals::Signals;
+use operator_reconcile::signals::Signals;
 
 use super::caches::Caches;
 use super::web::{self, Health};

@@ -80,7 +80,9 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         let password = secrets::super_password(cx).await?;
         let ways = self.memory.certificates.contacts(cx);
         cx.fence.check("moving clients")?;
-        let told = crate::shed::all(round, &ways, |it, order| members.shed(it, &password, order));
+        let told = operator_reconcile::shed::all(round, &ways, |it, order| {
+            members.shed(it, &password, order)
+        });
         told.await.map_err(BackendError::Refused)
     }
 

@@ -1,0 +1,143 @@
+//! The manifest's file, and its edits.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::folders::{folder, last_manifest};
+use operator_model::crd::{MANIFEST_FILE, ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
+use operator_model::wanted::cluster::Cluster;
+use operator_model::wanted::earlier::{as_accepted, validate_after};
+use operator_model::wanted::memory::Limit;
+use operator_model::wanted::validate::{Problem, decode, parse};
+
+/// The manifest in force, and the file that it was read from.
+#[derive(Debug)]
+pub(crate) struct Manifest {
+    file: PathBuf,
+    /// The file's content when last read, valid or not.
+    text: String,
+    ensemble: ZooKeeperEnsemble,
+    cluster: Cluster,
+}
+
+/// The result of an edit.
+#[derive(Debug)]
+pub(crate) enum Edit {
+    /// The new manifest is in force.
+    Accepted,
+    /// The new manifest is invalid, with a line for each problem.
+    Refused(Vec<String>),
+}
+
+impl Manifest {
+    /// Reads the file; the error has a line for each problem.
+    pub(crate) fn open(file: &Path, dir: Option<&Path>) -> Result<Self, Vec<String>> {
+        let text = fs::read(file)
+            .map(|bytes| decode(&bytes))
+            .map_err(|error| vec![format!("{}: {error}", file.display())])?;
+        let before = |name: &str| {
+            let last = last_manifest(&folder(dir, name))?;
+            Some((as_accepted(&last)?, last.status.unwrap_or_default()))
+        };
+        let (ensemble, cluster) = read(&text, before).map_err(|problems| {
+            let line = |problem: &Problem| format!("{}: {problem}", file.display());
+            problems.iter().map(line).collect::<Vec<_>>()
+        })?;
+        let mut manifest = Self {
+            file: file.to_owned(),
+            text,
+            ensemble,
+            cluster,
+        };
+        manifest.set_generation(1);
+        Ok(manifest)
+    }
+
+    /// Continues the generation numbers of the last run.
+    pub(crate) fn continue_from(&mut self, previous: &ZooKeeperEnsembleStatus) {
+        self.set_generation(previous.observed_generation.unwrap_or(0) + 1);
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.cluster.name
+    }
+
+    pub(crate) fn file(&self) -> &Path {
+        &self.file
+    }
+
+    pub(crate) fn ensemble(&self) -> &ZooKeeperEnsemble {
+        &self.ensemble
+    }
+
+    pub(crate) fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    /// True if [`poll`](Self::poll) would find another text.
+    pub(crate) fn has_changed(&self) -> bool {
+        fs::read(&self.file).is_ok_and(|bytes| decode(&bytes) != self.text)
+    }
+
+    /// Reads the file again. A file that is missing may just be being replaced, so it is ignored.
+    pub(crate) fn poll(&mut self, status: &ZooKeeperEnsembleStatus) -> Option<Edit> {
+        let text = decode(&fs::read(&self.file).ok()?);
+        if text == self.text {
+            return None;
+        }
+        self.text = text;
+        let (ensemble, cluster) =
+            match read(&self.text, |_| Some((self.cluster.clone(), status.clone()))) {
+                Ok(read) => read,
+                Err(problems) => {
+                    return Some(Edit::Refused(
+                        problems.iter().map(ToString::to_string).collect(),
+                    ));
+                }
+            };
+        if cluster.name != self.cluster.name {
+            let message = format!(
+                "metadata.name: this folder holds {:?}; run {:?} with a separate command",
+                self.cluster.name, cluster.name
+            );
+            return Some(Edit::Refused(vec![message]));
+        }
+        let generation = self.cluster.generation.unwrap_or(0);
+        let same = self.ensemble.spec == ensemble.spec;
+        (self.ensemble, self.cluster) = (ensemble, cluster);
+        self.set_generation(if same { generation } else { generation + 1 });
+        if same { None } else { Some(Edit::Accepted) }
+    }
+
+    /// Fills in the metadata that `status.yaml` shows.
+    fn set_generation(&mut self, generation: i64) {
+        self.ensemble.metadata.generation = Some(generation);
+        self.cluster.generation = Some(generation);
+        let file = std::path::absolute(&self.file).unwrap_or_else(|_| self.file.clone());
+        let annotations = self.ensemble.metadata.annotations.get_or_insert_default();
+        annotations.insert(MANIFEST_FILE.into(), file.display().to_string());
+    }
+}
+
+/// `before` finds the manifest in force and its status by the ensemble's name.
+fn read(
+    text: &str,
+    before: impl FnOnce(&str) -> Option<(Cluster, ZooKeeperEnsembleStatus)>,
+) -> Result<(ZooKeeperEnsemble, Cluster), Vec<Problem>> {
+    let ensemble = parse(text)?;
+    let before = ensemble.metadata.name.as_deref().and_then(before);
+    let cluster = validate_after(&ensemble, before.as_ref().map(|(it, _)| it))?;
+    if let Some(problem) =
+        before.and_then(|(it, status)| Limit::Config.check_edit(&it, &cluster, &status))
+    {
+        return Err(vec![problem]);
+    }
+    if cluster.sasl.is_some() {
+        let (path, message) = (
+            "spec.sasl".into(),
+            "Secrets only exist on Kubernetes; remove it".into(),
+        );
+        return Err(vec![Problem { path, message }]);
+    }
+    Ok((ensemble, cluster))
+}

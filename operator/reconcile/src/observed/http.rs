@@ -1,0 +1,71 @@
+//! Asks over HTTP: the shipper for its state, and a member that does not serve for its data. Only
+//! its metrics tell that.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::observed::backup::Shipper;
+use crate::observed::recovery::Disk;
+use crate::observed::{Member, Observed};
+use operator_model::membership::ServerId;
+
+/// The body of a page; `None` if it does not come in time.
+pub async fn get(address: &str, path: &str) -> Option<String> {
+    let exchange = async {
+        let mut stream = TcpStream::connect(address).await?;
+        // This version has no chunks, and ends the answer by closing.
+        let request = format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n");
+        stream.write_all(request.as_bytes()).await?;
+        let mut answer = String::new();
+        stream.take(ANSWER_MAX).read_to_string(&mut answer).await?;
+        std::io::Result::Ok(answer)
+    };
+    let answer = tokio::time::timeout(TIMEOUT, exchange).await.ok()?.ok()?;
+    let (head, body) = answer.split_once("\r\n\r\n")?;
+    (head.split(' ').nth(1) == Some("200")).then(|| body.to_owned())
+}
+
+/// Asks the members what their disks hold, if the ensemble has a history and none of them serves.
+pub async fn ask_disks(
+    observed: &Observed,
+    metrics: impl AsyncFn(ServerId) -> Option<String>,
+) -> BTreeMap<ServerId, Disk> {
+    let is_down = observed.was_led() && !observed.members.values().any(Member::serves);
+    // The metrics of a member that has yet to see its promotion are those of an observer.
+    let is_heard = |it: &Member| it.answer.as_ref().is_some_and(|it| it.standby.is_none());
+    let heard = observed
+        .members
+        .iter()
+        .filter(|(_, it)| is_down && is_heard(it));
+    let asked = heard.map(async |(id, _)| Some((*id, disk_in(&metrics(*id).await?)?)));
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
+/// Reads the shipper's answer at `/state`.
+pub fn shipper_in(state: Option<String>) -> Option<Shipper> {
+    serde_json::from_str(&state?)
+        .inspect_err(|error| tracing::warn!(%error, "cannot read the shipper's state; is its image of this release?"))
+        .ok()
+}
+
+fn disk_in(metrics: &str) -> Option<Disk> {
+    let number = |name: &str| {
+        let mut lines = metrics.split_inclusive('\n');
+        let value =
+            lines.find_map(|it| it.strip_prefix(name)?.strip_prefix(' ')?.strip_suffix('\n'))?;
+        value.parse::<f64>().ok().map(|it| it as u64)
+    };
+    Some(Disk {
+        can_vote: number("zookeeper_node_can_vote")? == 1,
+        epoch: number("zookeeper_node_epoch")?,
+        zxid: number("zookeeper_node_zxid")?,
+        voters: number("quorum_size").unwrap_or_default(),
+    })
+}
+
+const TIMEOUT: Duration = Duration::from_millis(800);
+const ANSWER_MAX: u64 = 4 << 20;

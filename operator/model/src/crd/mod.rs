@@ -8,6 +8,7 @@
 
 pub mod access;
 pub mod backup;
+pub(crate) mod decode;
 pub mod leader_changes;
 pub mod maintenance;
 pub mod pod;

@@ -1,7 +1,8 @@
 //! `spec`: the ensemble that a user asks for.
 
-// KubeSchema copies each struct into a function, where `pub` reaches nothing.
-#![allow(unreachable_pub)]
+// KubeSchema copies each struct into a function, where `pub` reaches nothing and nobody reads a
+// field.
+#![allow(unreachable_pub, dead_code)]
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{BudgetSpec, NetworkPolicySettings, PodMonitorSettings, ServicesSpec};
 use super::backup::{BackupSpec, RestoreSpec};
+use super::decode::through_value;
 use super::maintenance::{RepairSpec, UpdatePolicy};
 use super::pod::PodSettings;
 use super::rebalance::RebalanceSpec;
@@ -87,7 +89,8 @@ pub const OBSERVERS_MAX: i32 = 200;
     validation = Rule::new(same_medium("voters")).message("storage.ephemeral of the voters cannot change once they have a place for their data; create a new ensemble instead"),
     validation = Rule::new(same_medium("observers")).message("storage.ephemeral of the observers cannot change once they have a place for their data; create a new ensemble instead")
 )]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", remote = "Self")]
+#[schemars(!remote)]
 #[x_kube(
     validation = Rule::new("self.allowEvenVoters || self.voters.replicas % 2 == 1")
         .message("voters.replicas must be odd: an even number tolerates no more failures than one voter less; set allowEvenVoters to allow it anyway")
@@ -254,6 +257,8 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod_monitor: Option<PodMonitorSettings>,
 }
+
+through_value!(ZooKeeperEnsembleSpec);
 
 /// The members that vote.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::backup::BackupStatus;
+use super::decode::through_value;
 use super::leader_changes::LeaderChanges;
 use super::rebalance::RebalanceStatus;
 use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
@@ -16,7 +17,8 @@ use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles}
 
 /// The last observed state of the ensemble, and the operator's next steps.
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
+#[serde(rename_all = "camelCase", default, remote = "Self")]
+#[schemars(!remote)]
 // Flux and Helm take an object without a status for done.
 #[schemars(extend("default" = {"observedGeneration": NOT_OBSERVED}))]
 pub struct ZooKeeperEnsembleStatus {
@@ -172,6 +174,8 @@ pub struct ZooKeeperEnsembleStatus {
     /// The operator's next steps, or the reason why it is waiting.
     pub plan: PlanStatus,
 }
+
+through_value!(ZooKeeperEnsembleStatus);
 
 impl ZooKeeperEnsembleStatus {
     /// The condition of this type, if it has this status.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::crd::access::PodMonitorSettings;
 use crate::crd::backup::RestoreSpec;
+use crate::crd::decode::through_value;
 use crate::crd::pod::PodSettings;
 use crate::crd::rebalance::RebalanceSpec;
 use crate::crd::recovery::{RecoverFrom, RecoveryStatus};
@@ -28,7 +29,7 @@ use crate::wanted::tls::Tls;
 /// The status keeps it as JSON, to continue with while a later manifest is invalid. A later release
 /// of the operator must be able to read it, so new fields need a serde default.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", remote = "Self")]
 pub struct Cluster {
     /// `metadata.name`.
     #[serde(skip)]
@@ -136,9 +137,11 @@ pub struct Cluster {
     pub suspended: bool,
 }
 
+through_value!(Cluster);
+
 /// The target state of one role, with the ensemble-wide settings merged in.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", remote = "Self")]
 pub struct RoleSpec {
     /// Number of members.
     pub replicas: usize,
@@ -157,6 +160,8 @@ pub struct RoleSpec {
     /// Pod templates merged over the generated pod, from `pod.overrides`, validated.
     pub overrides: Vec<PodTemplateSpec>,
 }
+
+through_value!(RoleSpec);
 
 /// The needs of clients outside the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

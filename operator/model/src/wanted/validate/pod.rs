@@ -3,6 +3,7 @@
 
 use k8s_openapi::DeepMerge;
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
+use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::Problem;
@@ -42,7 +43,8 @@ pub(super) fn overrides(
     check_annotations(path, &pod.annotations, problems);
     let given = pod.overrides.as_ref()?;
     let path = format!("{path}.overrides");
-    let template: PodTemplateSpec = match serde_json::from_value(Value::Object(given.clone())) {
+    // From a reference, like every other reader of this large type: they share one decoder.
+    let template = match PodTemplateSpec::deserialize(&Value::Object(given.clone())) {
         Ok(template) => template,
         Err(error) => {
             problems.push(Problem::new(

@@ -30,10 +30,13 @@ pub(super) fn ensembles(text: &str) -> Result<Vec<Value>, String> {
     let name = json!({"type": "string"});
     let names = json!({"additionalProperties": name});
     let metadata = json!({"name": name, "namespace": name, "labels": names, "annotations": names});
-    let schema =
-        json!({"properties": {"metadata": {"properties": metadata}, "spec": spec_schema()}});
+    let metadata = json!({"properties": metadata});
     for (object, literal) in all.iter_mut().zip(literals.unwrap_or_default()) {
-        keep_strings(object, &literal, &schema);
+        for (name, schema) in [("metadata", &metadata), ("spec", spec_schema())] {
+            if let Some(field) = object.get_mut(name) {
+                keep_strings(field, &literal[name], schema);
+            }
+        }
     }
     for object in &mut all {
         normalize(object);

@@ -3,7 +3,7 @@
 //! broadcast are not counted.
 //!
 //! The figures depend on the compiler and the profile. The recorded ones are from the build that
-//! `e2e/cluster/images` makes for CI.
+//! `e2e/programs` makes for CI.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -17,10 +17,12 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Bytes, BytesMut};
 use clap::Parser;
+use node_client::frames::write_encoded;
+use node_client::{CreateMode, op};
 use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
 use node_core::member::session::SessionTracker;
-use node_core::proto::client::{OpCode, ReplyHeader, write_reply};
-use node_core::proto::data::{Acl, Id};
+use node_core::proto::client::{OpCode, ReplyHeader, Request, write_reply};
+use node_core::proto::data::Id;
 use node_core::proto::txn::TxnEntry;
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
@@ -29,9 +31,6 @@ use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::WatchTable;
 use node_core::sampling::{Picker, Samples};
 use node_core::zxid::{SessionId, Time, Zxid};
-
-use e2e::client::{Request, flags};
-use e2e::mix::{self, DATA};
 
 /// Counts the instructions of a get, a set and a create.
 #[derive(Debug, Parser)]
@@ -111,7 +110,6 @@ fn top() -> Result<()> {
 
 /// Instructions for each request. A run without requests shows the cost of the set-up.
 fn counts(sampling: Sampling) -> Result<BTreeMap<&'static str, u64>> {
-    e2e::tools::need("valgrind", "valgrind")?;
     let count = |name| {
         Ok((
             name,
@@ -129,7 +127,8 @@ fn callgrind(name: &str, requests: u64, sampling: Sampling) -> Result<u64> {
         .arg(std::env::current_exe()?)
         .args(["run", name, &requests.to_string()])
         .arg(format!("{sampling:?}").to_lowercase())
-        .status()?;
+        .status()
+        .context("cannot run valgrind; install its package")?;
     ensure!(status.success(), "callgrind failed: {status}");
     let text = fs::read_to_string(profile.path())?;
     let total = text.lines().find_map(|line| line.strip_prefix("summary: "));
@@ -137,22 +136,25 @@ fn callgrind(name: &str, requests: u64, sampling: Sampling) -> Result<u64> {
 }
 
 fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
-    let create = |path: &str, flags| Request::create(path, DATA, &[Acl::open()], flags);
+    let create = |path: &str, mode: CreateMode| op::create(path, DATA, mode);
     let mut server = Server::new();
     server.write(
         OpCode::Create2,
-        &create("/bench", flags::PERSISTENT).frame(1),
+        &frame(&create("/bench", CreateMode::Persistent)),
     )?;
     let mut frames = Vec::new();
-    for key in mix::keys() {
-        server.write(OpCode::Create2, &create(&key, flags::PERSISTENT).frame(1))?;
-        let (op, request) = match name {
-            "get" => (OpCode::GetData, Request::get(&key)),
-            "set" => (OpCode::SetData, Request::set(&key, DATA, -1)),
-            "create" => (OpCode::Create2, create("/bench/n-", flags::SEQUENTIAL)),
+    for key in (0..KEYS).map(|key| format!("/bench/key-{key:04}")) {
+        server.write(
+            OpCode::Create2,
+            &frame(&create(&key, CreateMode::Persistent)),
+        )?;
+        let request = match name {
+            "get" => op::get(&key),
+            "set" => op::set(&key, DATA.to_vec(), Some(-1)),
+            "create" => create("/bench/n-", CreateMode::PersistentSequential),
             _ => bail!("{name} is not one of {NAMES:?}"),
         };
-        frames.push((op, request.frame(1)));
+        frames.push((request.op(), frame(&request)));
     }
     let (sampler, mut picker) = (Sampler::new(sampling), Picker::new(1));
     for (n, (op, frame)) in frames.iter().cycle().take(requests).enumerate() {
@@ -172,6 +174,13 @@ fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
     // Freeing the tree is no part of a request.
     std::mem::forget(server);
     Ok(())
+}
+
+fn frame(request: &Request) -> Bytes {
+    let (mut body, mut frame) = (BytesMut::new(), BytesMut::new());
+    request.encode(&mut body);
+    write_encoded(1, request.op(), &body, &mut frame);
+    frame.freeze()
 }
 
 /// The same steps as in the server's `clients/sampler`, at a pace that does not depend on
@@ -293,6 +302,9 @@ const NAMES: [&str; 3] = ["get", "set", "create"];
 const REQUESTS: u64 = 10_000;
 const REQUESTS_PER_MS: u64 = 10;
 const SESSION: SessionId = SessionId(1);
+/// The tree of the benchmark's small loads.
+const KEYS: usize = 1000;
+const DATA: &[u8] = &[b'x'; 100];
 
 #[cfg(test)]
 mod tests {

@@ -4,7 +4,10 @@
 //! Rust's harness decides that at compile time, when neither the depth nor the cluster is known.
 //! This one captures no output.
 
+use std::cell::Cell;
 use std::process::ExitCode;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 use anyhow::Result;
 use clap::Parser;
@@ -12,6 +15,7 @@ use clap::Parser;
 pub use inventory;
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
+use crate::report::say;
 use crate::unmet::Unmet;
 
 /// The `main` of a program of tests.
@@ -33,6 +37,21 @@ pub fn main() -> ExitCode {
     trials.retain(|it| filters.is_empty() || filters.iter().any(|text| matches(it.name(), text)));
     trials.sort_by(|a, b| a.name().cmp(b.name()));
     libtest_mimic::run(&arguments, trials).exit_code()
+}
+
+/// Waits for the previous test in this line, and announces the next. The wait does not count as the
+/// test's time.
+pub fn line_up(line: &'static Mutex<()>, name: &str) -> MutexGuard<'static, ()> {
+    let asked = Instant::now();
+    let guard = line.lock().unwrap_or_else(PoisonError::into_inner);
+    BEGUN.set(BEGUN.get() + asked.elapsed());
+    say(format!("=== {name}"));
+    guard
+}
+
+thread_local! {
+    /// When the test of this thread would have begun without its waits in a line.
+    static BEGUN: Cell<Instant> = Cell::new(Instant::now());
 }
 
 #[derive(Parser)]
@@ -57,7 +76,16 @@ inventory::collect!(Test);
 impl Test {
     fn trial(&'static self) -> Trial {
         let (_program, name) = self.path.split_once("::").expect("a path has a module");
-        Trial::ignorable_test(name, || completion((self.run)()))
+        Trial::ignorable_test(name, move || {
+            BEGUN.set(Instant::now());
+            let completion = completion((self.run)());
+            if !matches!(completion, Ok(Completion::Ignored { .. })) {
+                // In the form of Rust's own harness, which `.ci/check` reads.
+                let seconds = BEGUN.get().elapsed().as_secs_f64();
+                say(format!("test {name} ... took <{seconds:.3}s>"));
+            }
+            completion
+        })
     }
 }
 

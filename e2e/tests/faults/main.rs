@@ -12,7 +12,7 @@ mod sites;
 mod slow;
 
 use std::process::{Child, Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -32,9 +32,7 @@ fn main() -> std::process::ExitCode {
 /// times.
 fn alone(name: &str) -> MutexGuard<'static, ()> {
     static LOCK: Mutex<()> = Mutex::new(());
-    let guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-    say(format!("=== {name}"));
-    guard
+    e2e::harness::line_up(&LOCK, name)
 }
 
 /// Plays one row of the fault table. Fails if a promise is broken or if the ensemble does not

@@ -1,12 +1,12 @@
 //! Real applications work with the guide's settings while the leader is killed and all members
 //! restart. Only at full depth.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use anyhow::{Context, Result};
 use e2e::applications::Application;
+use e2e::harness::line_up;
 use e2e::needs;
-use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
 
 use crate::page::Page;
@@ -52,8 +52,7 @@ fn survives(application: Application, words: &str) -> Result<()> {
     let page = Page::read("docs/guide/applications.md")?;
     let mut settings = page.block(words)?.text.clone();
     needs::long()?;
-    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-    say(format!("=== {application:?}"));
+    let _turn = line_up(&ONE_AT_A_TIME, &format!("{application:?}"));
     let spec = Spec::new(Kind::chosen()?, 3, 0).setting("clickHouseExtensions=true");
     let mut ensemble = Ensemble::start(&spec)?;
     for server in &ensemble.servers {

@@ -1,9 +1,10 @@
 //! The cluster, for one test at a time: a namespace, and a terminal whose `kubectl` works in it.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use anyhow::Result;
+use e2e::harness::line_up;
 use e2e::kube::cluster::Cluster;
 use e2e::kube::ensemble::{Ensemble, Seen};
 use e2e::kube::namespace::Namespace;
@@ -31,9 +32,8 @@ impl Stage {
     /// The same with the terminal in this network.
     pub(crate) fn set_in(name: &str, network: Network) -> Result<(Self, Terminal)> {
         static LOCK: Mutex<()> = Mutex::new(());
-        let _alone = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = line_up(&LOCK, &format!("the guide {name} on the cluster"));
         let cluster = Cluster::find()?;
-        say(format!("=== the guide {name} on the cluster"));
         let namespace = Namespace::create(cluster, &format!("guide-{name}"))?;
         let mut bash = cluster.command("bash", &[]);
         bash.env("OWN_NAMESPACE", &namespace.name);

@@ -58,7 +58,7 @@ mod trouble;
 mod upgrade;
 mod zones;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -78,9 +78,7 @@ const AT_REST: Duration = Duration::from_secs(240);
 /// Waits for the previous test. Tests run one at a time, because each of them breaks something.
 fn alone(name: &str) -> MutexGuard<'static, ()> {
     static LOCK: Mutex<()> = Mutex::new(());
-    let guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-    say(format!("=== {name}"));
-    guard
+    e2e::harness::line_up(&LOCK, name)
 }
 
 /// The environment of a test: the operator, and a namespace for this test only.

@@ -36,9 +36,9 @@ mod upgrade;
 mod zk_cli;
 mod zke_ensembles;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
-use e2e::report::say;
+use e2e::harness::line_up;
 
 fn main() -> std::process::ExitCode {
     e2e::harness::main()
@@ -56,10 +56,4 @@ fn alone(name: &str) -> MutexGuard<'static, ()> {
 fn beside(name: &str) -> MutexGuard<'static, ()> {
     static WAITING: Mutex<()> = Mutex::new(());
     line_up(&WAITING, name)
-}
-
-fn line_up(line: &'static Mutex<()>, name: &str) -> MutexGuard<'static, ()> {
-    let guard = line.lock().unwrap_or_else(PoisonError::into_inner);
-    say(format!("=== {name}"));
-    guard
 }

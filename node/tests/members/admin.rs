@@ -203,6 +203,8 @@ fn whoever_does_not_read_a_long_report_is_closed_and_no_watch_forges_a_line_in_i
     let report = ensemble.ask(1, "wchc");
     assert!(report.len() > 8_000_000 && !report.contains("\n0xforged"));
     let ask = |_| {
+        // On a busy machine, the reports take longer than its session lasts.
+        watcher.ping().unwrap();
         let mut stream = ensemble.connect(1);
         stream.write_all(b"wchc").unwrap();
         let _answered_or_closed = stream.read(&mut [0]);

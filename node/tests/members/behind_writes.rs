@@ -8,8 +8,9 @@ use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble, wait};
 use crate::own_process::alone;
+use crate::requests::create;
 use crate::time::let_notice;
-use crate::turns::{create, slowest_answer};
+use crate::turns::slowest_answer;
 
 /// The disk hangs, so a write that waited for the reads before it would never reach the leader.
 #[test]

@@ -7,8 +7,8 @@ use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::AclList;
 
 use crate::ensemble::{Ensemble, SYNC_LIMIT, wait};
+use crate::requests::create;
 use crate::time::{let_notice, pace, wait_until_steady};
-use crate::turns::create;
 
 /// Checks that every server has everything that was acknowledged.
 fn all_have(ensemble: &Ensemble, size: usize, paths: &[&str]) {

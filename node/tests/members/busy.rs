@@ -1,13 +1,15 @@
 //! Servers with much to do. The others must not take them for dead.
 
+use std::sync::Barrier;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use node_core::limits;
-use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::client::{CreateRequest, OpCode, Request, SetWatches};
 use node_core::proto::data::{Acl, AclList, Id, perms};
 
 use crate::ensemble::{Client, Ensemble};
+use crate::requests::create;
 use crate::time::outlast;
 
 /// None of the writes needs another server before it is proposed, so the leader has work for
@@ -156,10 +158,78 @@ fn one_request_checks_only_so_many_addresses() {
     let checks: Vec<_> = (0..70).map(|n| costly_check(&mut client, n)).collect();
     for (nodes, is_carried_out) in [(50, true), (70, false)] {
         let path = format!("/after-{nodes}");
-        let create = crate::turns::create(path.clone(), None);
+        let create = create(path.clone(), None);
         let multi = Request::Multi([&checks[..nodes], &[create]].concat());
         client.send(&multi).unwrap();
         client.answer().unwrap();
         assert_eq!(client.exists(&path).unwrap(), is_carried_out);
     }
+}
+
+/// Each request takes its time. The others must hear their leader in between.
+#[test]
+fn a_leader_with_many_large_requests_is_heard_by_its_followers() {
+    // Together they take much longer than a leader may be silent. A single one cannot be divided,
+    // so it must take much less, also without optimization on a busy machine.
+    const CLIENTS: usize = 250;
+    const NODES: usize = 1_000;
+    let ensemble = Ensemble::start_with(3, "maxClientCnxns=0\n");
+    let leader = ensemble.leader().unwrap();
+    let epoch = |id| {
+        let answer = ensemble.ask(id, "srvr");
+        let mut lines = answer.lines();
+        let zxid = lines.find_map(|line| line.strip_prefix("Zxid: 0x"));
+        zxid.map(|zxid| i64::from_str_radix(zxid, 16).unwrap() >> 32)
+    };
+    let before = epoch(leader);
+    let mut clients: Vec<Client> = (0..CLIENTS).map(|_| ensemble.client(leader)).collect();
+    let all_ready = Barrier::new(CLIENTS);
+    std::thread::scope(|scope| {
+        for (number, client) in clients.iter_mut().enumerate() {
+            let all_ready = &all_ready;
+            scope.spawn(move || {
+                let creates = (0..NODES).map(|n| create(format!("/{number}-{n}"), None));
+                let mut body = BytesMut::new();
+                Request::Multi(creates.collect()).encode(&mut body);
+                all_ready.wait();
+                let begin = Instant::now();
+                client.send_body(OpCode::Multi, &body).unwrap();
+                let answer = client.answer();
+                assert_eq!(answer.ok(), Some(0), "after {:?}", begin.elapsed());
+            });
+        }
+    });
+    assert_eq!((ensemble.leader(), epoch(leader)), (Some(leader), before));
+}
+
+/// Each request takes the thread for a while that the clients share with the driver on a small
+/// machine.
+#[test]
+fn clients_that_set_many_watches_again_and_again_do_not_cost_a_server_its_ensemble() {
+    const IN_A_FRAME: usize = 80_000;
+    // As many as one address may have by default.
+    const CLIENTS: usize = 58;
+    let ensemble = Ensemble::start_on(2, 3);
+    let leader = ensemble.leader().unwrap();
+    let exist = (0..IN_A_FRAME).map(|n| format!("/{n:06}"));
+    let watches = SetWatches {
+        exist: exist.collect(),
+        ..SetWatches::default()
+    };
+    let mut body = BytesMut::new();
+    Request::SetWatches(watches).encode(&mut body);
+    let mut clients: Vec<Client> = (0..CLIENTS).map(|_| ensemble.client(leader)).collect();
+    let begin = Instant::now();
+    std::thread::scope(|scope| {
+        for client in &mut clients {
+            let body = &body;
+            scope.spawn(move || {
+                while begin.elapsed() < Duration::from_secs(6)
+                    && client.send_body(OpCode::SetWatches, body).is_ok()
+                    && client.answer().is_ok()
+                {}
+            });
+        }
+    });
+    assert_eq!(ensemble.leader(), Some(leader));
 }

@@ -50,10 +50,6 @@ pub(crate) struct Server {
     running: Option<Running>,
 }
 
-/// Maximum number of ensembles that run at the same time. With more, a busy machine would delay
-/// servers so much that others give them up.
-const AT_A_TIME: usize = 3;
-
 static RUNNING: Mutex<usize> = Mutex::new(0);
 static ENDED: Condvar = Condvar::new();
 
@@ -63,7 +59,7 @@ struct Place;
 impl Place {
     fn take() -> Self {
         let mut running = RUNNING.lock();
-        ENDED.wait_while(&mut running, |running| *running == AT_A_TIME);
+        ENDED.wait_while(&mut running, |running| *running == crate::AT_A_TIME);
         *running += 1;
         Self
     }

@@ -9,8 +9,8 @@ use node_core::proto::data::{Acl, Id};
 
 use crate::ensemble::{Client, Ensemble, wait};
 use crate::memory::{offer, set_auth, settled_outstanding};
+use crate::requests::create;
 use crate::time::pace;
-use crate::turns::create;
 
 /// Sends short requests that count for much, because of the identities that `auth` adds.
 fn flood(mut client: Client, answers: &AtomicUsize, goes_on: impl Fn() -> bool) {

@@ -11,8 +11,8 @@ use node_core::proto::client::{OpCode, Request, write_frame};
 use crate::ensemble::{Ensemble, TIMEOUT, wait};
 use crate::memory::outstanding;
 use crate::own_process::{alone, bytes_of};
+use crate::requests::create;
 use crate::time::pace;
-use crate::turns::create;
 
 const CLIENTS: usize = 150;
 const SETTINGS: &str = "maxClientCnxns=0\nclientMemoryLimitInMb=8\n";

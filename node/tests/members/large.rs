@@ -188,7 +188,7 @@ fn a_multi_may_have_all_operations_that_fit_into_a_request() {
 fn a_multi_of_12_000_creates_is_applied_through_a_follower() {
     let ensemble = Ensemble::start(3);
     let mut client = ensemble.client(ensemble.leader().unwrap() % 3 + 1);
-    let creates = (0..12_000).map(|n| crate::turns::create(format!("/{n}"), Some("row".into())));
+    let creates = (0..12_000).map(|n| crate::requests::create(format!("/{n}"), Some("row".into())));
     assert_eq!(
         pipeline(&mut client, &[Request::Multi(creates.collect())]),
         [0]
@@ -209,7 +209,7 @@ fn a_list_may_take_half_of_the_memory_of_clients() {
         let mut client = ensemble.client(1);
         for n in 0..5 {
             let path = format!("/{n}{}", "x".repeat(1_000_000));
-            client.send(&crate::turns::create(path, None)).unwrap();
+            client.send(&crate::requests::create(path, None)).unwrap();
             assert_eq!(client.answer().unwrap(), 0);
         }
         for watch in [false, true] {

@@ -11,8 +11,8 @@ use zoo::answers::{Mode, SHUTDOWN_DELAY, Srvr};
 
 use crate::ensemble::{Client, Ensemble, wait};
 use crate::program::Program;
+use crate::requests::create;
 use crate::stopping::wait_until_told;
-use crate::turns::create;
 
 /// A delay that outlasts any test.
 const FOR_EVER: &str = "shutdownDelayMs=3600000\n";

@@ -225,7 +225,10 @@ fn read_answers_and_fired_watches_free_their_memory() {
     assert!(!is_free(), "the watch counts");
     // Both the answer and the event repeat the path.
     assert_eq!(client.create(&path).unwrap(), 0);
+    watcher.answer().unwrap();
     wait("nothing is held", is_free);
+    // The end of a session would free its memory, too.
+    assert!(watcher.exists("/").unwrap() && client.exists("/").unwrap());
 }
 
 /// Writes in flight have a limit for all clients together. Above it, each client may still have
@@ -396,7 +399,8 @@ fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
     const TIMES: usize = 200;
     let ensemble = Ensemble::start(1);
     let mut others: Vec<Client> = (0..55).map(|_| ensemble.client(1)).collect();
-    let mut client = ensemble.client(1);
+    // Its connection ends with this timeout, for which the test waits.
+    let mut client = ensemble.client_for(1, 15_000);
     for n in 1..limits::IDENTITIES {
         let name = format!("{n}{}:x", "y".repeat(limits::CREDENTIAL_BYTES - 40));
         assert_eq!(client.authenticate(name.into()).unwrap(), 0);

@@ -8,7 +8,7 @@ use node_core::proto::data::Stat;
 
 use crate::ensemble::{Client, Ensemble, wait};
 use crate::leader_changes::metric;
-use crate::turns::create;
+use crate::requests::create;
 
 const CLOSED_FOR_MEMORY: &str = "zookeeper_node_limits_reached_total{limit=\"memory\"}";
 

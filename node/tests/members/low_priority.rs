@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble};
-use crate::turns::create;
+use crate::requests::create;
 
 /// A server whose root has so many children that their list is refused at its very end, if clients
 /// have little memory.

@@ -9,7 +9,6 @@ mod apache_names;
 mod audit;
 mod behind_writes;
 mod blocked_disk;
-mod busy;
 mod catch_up;
 mod client_port;
 mod client_threads;
@@ -30,7 +29,6 @@ mod leaving;
 mod limits;
 mod log_level;
 mod long_reads;
-mod low_priority;
 mod membership;
 mod memory;
 mod memory_limit;
@@ -44,6 +42,7 @@ mod program;
 mod queued_handshakes;
 mod quorum_port;
 mod regrowth;
+mod requests;
 mod restore;
 mod rounds;
 mod shared_replies;
@@ -59,3 +58,7 @@ mod warnings;
 mod watches;
 mod write_memory;
 mod zone;
+
+/// Maximum number of ensembles that run at the same time. Most of them wait. With more, a busy
+/// machine would delay servers so much that others give them up.
+const AT_A_TIME: usize = 6;

@@ -10,8 +10,8 @@ use node_core::proto::data::{Acl, Id};
 use node_core::proto::txn::Txn;
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::requests::create;
 use crate::time::wait_until_steady;
-use crate::turns::create;
 
 fn number_after(text: &str, name: &str) -> Option<usize> {
     text.lines()

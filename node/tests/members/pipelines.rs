@@ -13,7 +13,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Stat;
 
 use crate::ensemble::{Client, Ensemble, wait};
-use crate::turns::create;
+use crate::requests::create;
 
 /// The next thing that a client must read.
 #[derive(Debug, PartialEq)]

@@ -6,8 +6,8 @@ use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble};
 use crate::large::{owner, search};
+use crate::requests::create;
 use crate::time::outlast;
-use crate::turns::create;
 
 /// Each request takes about half a round. So one client could slip in after each of the others,
 /// without ever waiting in line.

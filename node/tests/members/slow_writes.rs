@@ -5,7 +5,7 @@ use std::time::Duration;
 use zoo::answers::{SlowWrite, Srvr};
 
 use crate::ensemble::Ensemble;
-use crate::turns::create;
+use crate::requests::create;
 
 const STALL_MS: u32 = 800;
 

@@ -10,7 +10,7 @@ use node_core::proto::client::Request;
 use zoo::answers::Srvr;
 
 use crate::ensemble::{Client, Ensemble, Session, wait};
-use crate::turns::create;
+use crate::requests::create;
 
 fn wait_for_writes(ensemble: &Ensemble, number: usize) {
     wait_for_writes_of(ensemble, 1, number);

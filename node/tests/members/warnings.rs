@@ -8,8 +8,8 @@ use node_core::zxid::{SessionId, Zxid};
 
 use crate::ensemble::Ensemble;
 use crate::own_process::alone;
+use crate::requests::create;
 use crate::slow_writes::stalled_write;
-use crate::turns::create;
 
 /// The lines with these `words` that a server logs. A process has only one log, so the test must be
 /// [`alone`].

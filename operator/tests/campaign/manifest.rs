@@ -265,7 +265,7 @@ const DEPTH_MAX: usize = 4;
 fn the_status_keeps_the_whole_of_a_spec() {
     let (mut random, mut specs) = (Random::new(7), Specs::new());
     let mut spec = json!({});
-    for _ in 0..500 {
+    for _ in 0..depth::pick(100, 500) {
         spec = specs.next(&spec, &mut random);
         let cluster = cluster(&spec).unwrap();
         let text = serde_json::to_string(&cluster).unwrap();

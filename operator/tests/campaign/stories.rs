@@ -226,7 +226,7 @@ fn every_scenario_survives_a_crash_after_every_request() {
     let scenarios: Vec<&Scenario> = scenarios
         .iter()
         .filter(|scenario| scenario.name.contains(only.as_deref().unwrap_or_default()))
-        .step_by(if is_whole { 1 } else { 7 })
+        .step_by(if is_whole { 1 } else { 17 })
         .collect();
     // In a quick run, the operator crashes only in the first scenario.
     let play = |it: &&Scenario| play_whole(it, everywhere || it.name == scenarios[0].name);

@@ -124,7 +124,7 @@ fn two_operators_do_no_harm_and_call_what_the_role_allows() {
     let scenarios = all();
     let duels: Vec<(&Scenario, u64)> = scenarios
         .iter()
-        .step_by(depth::pick(13, 1))
+        .step_by(depth::pick(29, 1))
         .flat_map(|scenario| (1..=rounds()).map(move |seed| (scenario, seed)))
         .collect();
     let tally = in_parallel("two operators", &duels, |(scenario, seed)| {

@@ -73,7 +73,7 @@ impl Sim {
 fn ten_times_the_observers_take_no_more_passes_and_about_ten_times_the_bytes() {
     play(async || {
         let mut costs = Vec::new();
-        for count in [20, 200] {
+        for count in depth::pick([8, 80], [20, 200]) {
             let mut sim = running(json!({"tls": {}})).await;
             let up = sim.cost_of(count).await?;
             let largest = sim.largest_object();

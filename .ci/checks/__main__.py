@@ -1,6 +1,7 @@
 """Runs the project's checks in named parts. A failed part stops no other.
 
-A part that has passed is not run again until its inputs change: its files, its commands, or a variable of the tests.
+A part that has passed is not run again until its inputs change: the programs and tests that it runs, the files that they read,
+its commands, or a variable of the tests. With --at, the parts run in a checkout of their own, so you can go on editing.
 Results and logs are kept in $ZK_E2E_CACHE/checks (default: ~/.cache/zk-e2e-cluster/checks).
 A part is stopped after three times its minutes, plus time to compile, unless a variable asks for more seeds, seconds or tests.
 ZK_E2E_KUBERNETES=no leaves out the parts that need a cluster.
@@ -13,24 +14,40 @@ import fcntl
 import json
 import os
 import signal
+import subprocess
 import sys
+import tempfile
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
 
-from . import coverage, running
-from .parts import Part, Table, UsageError, callers_settings
+from . import coverage, schedule
+from .parts import Part, Table, callers_settings
+from .repository import CACHE, ROOT, UsageError, check_out, commit_of
 from .results import FOLDER, LAST_RUN, Record, Result
+
+# Where --at runs the parts. It stays, with its target folder.
+CHECKOUT = FOLDER / "checkout"
 
 
 def main() -> bool:
     options = command_line()
-    table = Table.read()
     if options.resume and not options.parts:
-        options.parts = restore_last_run()
+        options.parts, commit = restore_last_run()
+        options.at = options.at or commit
+    if options.at:
+        sys.exit(call_at(commit_of(options.at), options))
+    table = Table.read()
     parts = table.select(options.parts or ["all"])
     if options.list:
         show_list(table, parts)
         return True
     if options.fingerprint:
         print(*(part.fingerprint() for part in parts))
+        return True
+    if options.voids:
+        show_voided(parts, Path(os.environ.get("CALLERS_FOLDER", ROOT), options.voids).resolve())
         return True
     if options.status:
         return summarize(parts, {part.name: Record(part).read() for part in parts})
@@ -47,11 +64,13 @@ def main() -> bool:
 def command_line() -> argparse.Namespace:
     parser = argparse.ArgumentParser(".ci/check", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", metavar="PART", help="a part, a beginning like 'cluster-*', quick (those of .ci/run), or all")
+    parser.add_argument("--at", metavar="COMMIT", help="take this commit, such as HEAD, in place of the work tree")
     modes = parser.add_mutually_exclusive_group()
+    modes.add_argument("--voids", metavar="FILE", help="show the parts whose results an edit of this file can void")
     for flag, text in {
         "--list": "show what the parts do and need, and how long they take",
         "--status": "show the results that hold for today's files",
-        "--resume": "go on with the parts and the variables of the last run",
+        "--resume": "go on with the parts, the variables and the commit of the last run",
         "--again": "forget the results of these parts, and run them",
         "--coverage": "find the tests that belong to no part",
         "--fingerprint": "print the hash of a part's inputs",
@@ -60,15 +79,56 @@ def command_line() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def restore_last_run() -> list[str]:
-    """Returns its parts, and sets its variables, without which a failed part could pass with nothing fixed. The caller's own ones win."""
+def call_at(commit: str, options: argparse.Namespace) -> int:
+    """Passes the call on to the commit's own .ci/check, since the table and the scripts belong to what is checked."""
+    if options.voids:
+        raise UsageError("--voids is about the work tree; leave out --at")
+    flags = [f"--{it}" for it in ("list", "status", "again", "coverage", "fingerprint") if getattr(options, it)]
+    if options.list or options.status or options.fingerprint:
+        # These compile nothing, and must also answer while a run has the checkout.
+        with tempfile.TemporaryDirectory() as folder:
+            return call_in(Path(folder), commit, [*flags, *options.parts])
+    with locked("checkout.lock"):
+        print(f"checking {commit[:8]} in {CHECKOUT}", flush=True)
+        return call_in(CHECKOUT, commit, [*flags, *options.parts])
+
+
+def call_in(folder: Path, commit: str, arguments: list[str]) -> int:
+    check_out(commit, folder)
+    # The caller's target folder would put programs of the work tree under the running parts.
+    variables = os.environ | {"ZK_E2E_CACHE": str(CACHE), "CARGO_TARGET_DIR": str(folder / "target")}
+    # In a session of its own, it gets each interruption once, from here, and so has the time to remove its cluster.
+    with subprocess.Popen([folder / ".ci/check", *arguments], env=variables, start_new_session=True) as process:
+        try:
+            return process.wait()
+        except KeyboardInterrupt:
+            process.terminate()
+            return process.wait()
+
+
+@contextmanager
+def locked(name: str) -> Iterator[None]:
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    with (FOLDER / name).open("w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError as error:
+            raise UsageError("another .ci/check is running, and both would use the same programs and cluster; wait for it") from error
+        yield
+
+
+def restore_last_run() -> tuple[list[str], str | None]:
+    """Returns its parts and its commit, and sets its variables, without which a failed part could pass with nothing fixed.
+
+    The caller's own variables win.
+    """
     try:
-        names, settings = json.loads(LAST_RUN.read_text())
-    except (FileNotFoundError, json.JSONDecodeError) as error:
+        names, settings, commit = json.loads(LAST_RUN.read_text())
+    except (FileNotFoundError, ValueError) as error:
         raise UsageError("there is no run to resume; name the parts") from error
     for name, value in settings.items():
         print(f"resuming with {name}={os.environ.setdefault(name, value)}")
-    return list(names)
+    return list(names), commit
 
 
 def show_list(table: Table, parts: list[Part]) -> None:
@@ -81,43 +141,34 @@ def show_list(table: Table, parts: list[Part]) -> None:
             print(f"  {need:9} {text}")
 
 
+def show_voided(parts: list[Part], file: Path) -> None:
+    if not file.is_file():
+        raise UsageError(f"there is no file {file}")
+    voided = [part for part in parts if file in part.contents()]
+    for part in voided:
+        print(f"{part.name:25} {part.minutes:7}")
+    print(f"{len(voided)} parts, about {sum(part.minutes for part in voided)} minutes")
+
+
 def run_all(parts: list[Part], *, again: bool) -> bool:
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    with (FOLDER / "lock").open("w") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError as error:
-            raise UsageError("another .ci/check is running, and both would use the same programs and cluster; wait for it") from error
-        LAST_RUN.write_text(json.dumps([[part.name for part in parts], callers_settings()]))
+    with locked("lock"):
+        commit = commit_of("HEAD") if CHECKOUT.resolve() == ROOT else None
+        LAST_RUN.write_text(json.dumps([[part.name for part in parts], callers_settings(), commit]))
         wanted = [part for part in parts if not is_left_out(part)]
         # All at once, so that --resume trusts no result from before this run.
         for part in wanted if again else []:
             Record(part).forget()
-        results: dict[str, Result | None] = {}
-        for number, part in enumerate(wanted, 1):
-            print(f"=== {part.name} ({number} of {len(wanted)}, about {part.minutes} min): {part.about}", flush=True)
-            results[part.name] = result_of(part)
-            print(f"=== {part.name} {results[part.name]}\n", flush=True)
+        begin = time.monotonic()
+        results = schedule.run(wanted)
+    print(f"The run has taken {(time.monotonic() - begin) / 60:.1f} minutes.")
     return summarize(parts, results)
-
-
-def result_of(part: Part) -> Result:
-    record = Record(part)
-    if (kept := record.read()) and kept.passed:
-        return Result(True, kept.seconds, "kept from an earlier run with the same inputs")
-    result = running.run(part, record.log)
-    if Record(part).path == record.path:
-        record.write(result)
-    else:
-        print("Its inputs have changed while it ran, so its result is not kept.")
-    return result
 
 
 def is_left_out(part: Part) -> bool:
     return "cluster" in part.needs and os.environ.get("ZK_E2E_KUBERNETES") == "no"
 
 
-def summarize(parts: list[Part], results: dict[str, Result | None]) -> bool:
+def summarize(parts: list[Part], results: Mapping[str, Result | None]) -> bool:
     """Prints a line for each part. True if there are parts that are not left out, and all of those have passed."""
     for part in parts:
         absent = "left out: ZK_E2E_KUBERNETES=no" if is_left_out(part) else "not run with these inputs"

@@ -1,11 +1,13 @@
 """Finds the tests that no part runs. It asks cargo with the parts' own commands, so there is no second list to keep."""
 
-import json
 import re
 import shlex
 import subprocess
+from itertools import pairwise
 
-from .parts import ROOT, Part, UsageError
+from .parts import Part
+from .repository import ROOT, UsageError
+from .sources import CargoTest, packages
 
 # The file of a program of tests without its hash, or the crate of doc tests.
 PROGRAM = re.compile(r"\s*(?:Running (.*)-[0-9a-f]+\)|(Doc-tests .*))$")
@@ -17,21 +19,22 @@ def problems(parts: list[Part]) -> list[str]:
     with_features = targets_with_features()
     # A part that may ignore tests vouches for none of them.
     for part in (part for part in parts if not part.may_ignore):
-        for words in (shlex.split(command[command.index("cargo test") :]) for command in part.run if "cargo test" in command):
+        for call in CargoTest.all_in(part.run):
+            words, filters = call.words, call.filters()
             # Listing these would need a second build, so a part must run such a program whole.
             if "--features" in words or "--profile" in words:
-                with_features -= set() if filters(words) else set(words)
+                with_features -= set() if filters else set(words)
                 continue
-            tests = listed(words)
+            tests = listed(without_configs(words))
             homeless -= tests
-            found += [f"the part {part.name} has no test for {it}" for it in filters(words) if not any(it in name for _, name in tests)]
+            found += [f"the part {part.name} has no test for {it}" for it in filters if not any(it in name for _, name in tests)]
     found += [f"no part runs {name} of {program}" for program, name in sorted(homeless)]
     return found + [f"no part runs --test {name}" for name in sorted(with_features)]
 
 
-def filters(words: list[str]) -> list[str]:
-    own = words[words.index("--") :] if "--" in words else []
-    return [word for index, word in enumerate(own) if not word.startswith("-") and own[index - 1] != "--skip"]
+def without_configs(words: list[str]) -> list[str]:
+    """A `--config` only optimizes more. The list is the same without that build."""
+    return [word for before, word in pairwise(["", *words]) if "--config" not in (before, word)]
 
 
 def listed(words: list[str]) -> set[tuple[str, str]]:
@@ -51,6 +54,5 @@ def listed(words: list[str]) -> set[tuple[str, str]]:
 
 
 def targets_with_features() -> set[str]:
-    metadata = json.loads(subprocess.check_output(["cargo", "metadata", "--format-version=1", "--no-deps"], cwd=ROOT))
-    targets = (target for package in metadata["packages"] for target in package["targets"])
+    targets = (target for package in packages().values() for target in package["targets"])
     return {target["name"] for target in targets if target["test"] and target.get("required-features")}

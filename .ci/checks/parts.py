@@ -2,14 +2,16 @@
 
 import hashlib
 import os
-import subprocess
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
+from itertools import pairwise
 from pathlib import Path
 
 import tomllib
 
-ROOT = Path(__file__).resolve().parents[2]
+from . import sources
+from .repository import ROOT, UsageError, files
+
 MINUTES_MAX = 30
 # Variables that change what the tests do, by their beginnings. A run with fewer seeds must not pass for a whole one.
 SETTINGS = ("ZK_", "SIM_", "CAMPAIGN_", "MUTANT", "PIPELINE_", "PROPTEST_", "KAZOO_", "UPDATE_EXPECT", "KUBECONFIG", "NODES")
@@ -23,23 +25,22 @@ def callers_settings() -> dict[str, str]:
     return {name: value for name, value in sorted(os.environ.items()) if name.startswith(SETTINGS + BUILD_SETTINGS) and name not in FOLDERS}
 
 
-class UsageError(Exception):
-    """A mistake in the command line or in the table."""
-
-
 @dataclass(frozen=True)
 class Part:
-    """One entry of the table, which explains the fields. Here, `inputs` holds git's pathspecs."""
+    """One entry of the table, which explains the fields. Here, `inputs` holds lists of git's pathspecs."""
 
     name: str
     about: str
     minutes: int
-    inputs: list[str]
+    inputs: list[list[str]]
     run: list[str]
     needs: list[str] = field(default_factory=list)
+    packages: list[str] = field(default_factory=list)
     quick: bool = False
+    background: bool = False
     may_ignore: bool = False
     builds_release: bool = False
+    shard_of: str = ""
 
     def settings(self) -> dict[str, str]:
         """The caller's variables that this part gets. It runs without the others, so they cannot change its result."""
@@ -56,21 +57,38 @@ class Part:
 
     def fingerprint(self) -> str:
         """Covers the work tree as it is, committed or not. The description and the minutes do not count."""
+        digest = hashlib.sha256(repr((self.run, self.needs, self.packages, self.quick, self.may_ignore, self.settings())).encode())
+        for path, content in sorted(self.contents().items()):
+            # Relative, so that another checkout of the same files finds the result.
+            name = path.relative_to(ROOT) if path.is_relative_to(ROOT) else path
+            digest.update(repr((str(name), os.access(path, os.X_OK), hashlib.sha256(content).digest())).encode())
+        return digest.hexdigest()[:16]
+
+    def contents(self) -> dict[Path, bytes]:
+        """The files that its result depends on, each with as much of its content as counts."""
         settings = self.settings()
-        digest = hashlib.sha256(repr((self.run, self.needs, self.quick, self.may_ignore, settings)).encode())
-        listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", *self.inputs]
-        names = set(os.fsdecode(subprocess.check_output(listing, cwd=ROOT)).split("\0"))
+        # One list at a time, because git applies an exclusion to all pathspecs of a call.
+        paths = [path for pathspecs in self.inputs for path in files(pathspecs)]
         # These name finished programs, which are tested in place of the sources.
         for variable in settings.keys() & {"ZK_PROGRAMS", "ZK_RELEASE"}:
-            names.update(map(str, (ROOT / settings[variable]).glob("*")))
+            paths += (ROOT / settings[variable]).glob("*")
         # The same file can lead to another cluster tomorrow.
-        names.update(settings.get("KUBECONFIG", "").split(":"))
-        for name in sorted(names):
-            path = ROOT / name
-            if path.is_file():
-                content = hashlib.sha256(path.read_bytes()).digest()
-                digest.update(repr((name, os.access(path, os.X_OK), content)).encode())
-        return digest.hexdigest()[:16]
+        paths += (ROOT / name for name in settings.get("KUBECONFIG", "").split(":"))
+        return sources.contents(self.packages, self.run) | {path: path.read_bytes() for path in paths if path.is_file()}
+
+    def shards(self, count: int, seeds: int) -> list["Part"]:
+        """Divides the seeds among numbered parts, each with its own result."""
+        ends = [seeds * number // count for number in range(count + 1)]
+        return [
+            replace(
+                self,
+                name=f"{self.name}-{number}",
+                about=f"{self.about}, seeds {first:,} to {end:,}",
+                run=[command.replace("{seeds}", f"{first}..{end}") for command in self.run],
+                shard_of=self.name,
+            )
+            for number, (first, end) in enumerate(pairwise(ends), 1)
+        ]
 
 
 @dataclass(frozen=True)
@@ -87,15 +105,16 @@ class Table:
         parts = []
         for name, fields in table["parts"].items():
             try:
-                inputs = [path for group in fields["inputs"] for path in table["inputs"][group]]
+                inputs = [table["inputs"][group] for group in ["always", *fields.get("inputs", [])]]
+                sharding = fields.pop("shards", None)
                 part = Part(name, **(fields | {"inputs": inputs}))
+                parts += part.shards(**sharding) if sharding else [part]
             except (KeyError, TypeError) as error:
                 raise UsageError(f".ci/parts.toml: in the part {name}, this is missing or unknown: {error}") from error
             if unknown := set(part.needs) - set(table["needs"]):
                 raise UsageError(f".ci/parts.toml: the part {name} has unknown needs: {', '.join(unknown)}")
             if part.minutes > MINUTES_MAX and not part.builds_release:
                 raise UsageError(f".ci/parts.toml: the part {name} takes over {MINUTES_MAX} minutes; split it")
-            parts.append(part)
         return Table(parts, table["needs"])
 
     def select(self, names: list[str]) -> list[Part]:
@@ -105,7 +124,7 @@ class Table:
     def named(self, name: str) -> list[Part]:
         if name in ("all", "quick"):
             return [part for part in self.parts if part.quick or name == "all"]
-        if found := [part for part in self.parts if part.name == name or (name.endswith("*") and part.name.startswith(name[:-1]))]:
+        if found := [part for part in self.parts if name in (part.name, part.shard_of or part.name) or (name.endswith("*") and part.name.startswith(name[:-1]))]:
             return found
         similar = get_close_matches(name, [part.name for part in self.parts], n=1)
         hint = f"did you mean {similar[0]}? " if similar else ""

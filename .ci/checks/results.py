@@ -1,26 +1,28 @@
 """The kept results: a file for each part and fingerprint. They are outside the clone, so a new clone of the same files has them."""
 
 import json
-import os
 from dataclasses import asdict, dataclass
-from pathlib import Path
 
-from .parts import ROOT, Part
+from .parts import Part
+from .repository import CACHE
 
-FOLDER = ROOT / (os.environ.get("ZK_E2E_CACHE") or Path.home() / ".cache/zk-e2e-cluster") / "checks"
-# The parts and the variables, for --resume.
+FOLDER = CACHE / "checks"
+# The parts, the variables and the commit, for --resume.
 LAST_RUN = FOLDER / "last-run.json"
 
 
 @dataclass(frozen=True)
 class Result:
     passed: bool
+    # In all, and the share of that in which Cargo compiled.
     seconds: int
+    compiling: int
     remark: str
 
     def __str__(self) -> str:
         verdict = "passed" if self.passed else "FAILED"
-        return f"{verdict} in {self.seconds} s" + (f": {self.remark}" if self.remark else "")
+        times = f"{self.seconds} s ({self.compiling} s to compile, {self.seconds - self.compiling} s to run)"
+        return f"{verdict} in {times}" + (f": {self.remark}" if self.remark else "")
 
 
 class Record:

@@ -17,8 +17,6 @@ use crate::mix::{Frames, Mix, OwnNode};
 use crate::stream::Stream;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
-/// The steps in which replies are counted.
-pub const SLICE: Duration = Duration::from_millis(100);
 const READ_SIZE: usize = 16 << 10;
 
 /// A load: the requests and the number of connections.
@@ -41,8 +39,6 @@ pub struct Measured {
     pub rate: f64,
     /// Number of replies in the worst second.
     pub worst_second: u64,
-    /// Number of replies in each [`SLICE`].
-    pub slices: Vec<u64>,
     /// Latencies of all replies.
     pub latency: Histogram,
     /// Number of replies.
@@ -237,8 +233,8 @@ struct Run {
     end: u64,
     outstanding: usize,
     latency: Histogram,
-    /// Number of replies in each [`SLICE`] of the measurement.
-    slices: Vec<u64>,
+    /// Number of replies in each second of the measurement.
+    seconds: Vec<u64>,
 }
 
 impl Run {
@@ -260,7 +256,7 @@ impl Run {
             end: 0,
             outstanding: load.connections * load.depth,
             latency: Histogram::default(),
-            slices: Vec::new(),
+            seconds: Vec::new(),
         };
         for connection in &mut run.connections {
             let now = run.start.elapsed().as_nanos() as u64;
@@ -286,11 +282,11 @@ impl Run {
             match self.phase {
                 Phase::WarmUp => {}
                 Phase::Measure => {
-                    let slice = ((now - self.begin) / SLICE.as_nanos() as u64) as usize;
-                    if self.slices.len() <= slice {
-                        self.slices.resize(slice + 1, 0);
+                    let second = ((now - self.begin) / 1_000_000_000) as usize;
+                    if self.seconds.len() <= second {
+                        self.seconds.resize(second + 1, 0);
                     }
-                    self.slices[slice] += count;
+                    self.seconds[second] += count;
                 }
                 Phase::Drain => self.outstanding -= count as usize,
             }
@@ -306,18 +302,11 @@ impl Run {
         }
         let operations = self.latency.total();
         let rate = operations as f64 / ((self.end - self.begin) as f64 / 1e9);
-        // A stall at the end leaves slices without an entry.
-        let per_second = 1000 / SLICE.as_millis() as usize;
-        self.slices
-            .resize(per_second * time.as_secs().max(1) as usize, 0);
-        let seconds = self
-            .slices
-            .chunks(per_second)
-            .map(|second| second.iter().sum());
+        // A stall at the end leaves seconds without an entry.
+        self.seconds.resize(time.as_secs().max(1) as usize, 0);
         Ok(Measured {
             rate,
-            worst_second: seconds.min().unwrap_or_default(),
-            slices: self.slices,
+            worst_second: self.seconds.into_iter().min().unwrap_or_default(),
             operations,
             latency: self.latency,
         })

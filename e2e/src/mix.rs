@@ -34,20 +34,12 @@ pub enum Mix {
     Create,
     /// Gets, sets, creates and deletes, which leave the tree as large as it was.
     WarmUp,
-    /// RaftKeeper's published mix: 1 % create, 8 % set, 45 % get, 45 % list of 100 names of 50
-    /// bytes, 1 % delete.
-    RaftKeeper,
-    /// The weights in keeper-bench's `example.yaml`, on six nodes: 10 multi-reads of a get and a
-    /// list, 1 get, 1 list, 1 create or delete, 1 multi of 20 writes. Here all data has 100 bytes,
-    /// and a multi deletes what it creates.
-    KeeperBench,
 }
 
 /// Creates the nodes that all mixes need, and the [`keys`].
 pub fn prepare(client: &mut Client) -> Result<()> {
-    let parents = ["/bench", NEW, LIST].map(str::to_owned);
-    let listed = (0..100).map(|n| format!("{LIST}/{n:050}"));
-    create_all(client, parents.into_iter().chain(listed).chain(keys()))
+    let parents = ["/bench", NEW].map(str::to_owned);
+    create_all(client, parents.into_iter().chain(keys()))
 }
 
 /// The paths that loads on a small tree read and set.
@@ -107,15 +99,9 @@ enum Choice {
 
 impl Frames {
     pub(crate) fn new(mix: Mix, paths: &[String]) -> Self {
-        let paths = if mix == Mix::KeeperBench {
-            &paths[..6]
-        } else {
-            paths
-        };
         let each = |request: fn(&str) -> Request| {
             Choice::AnyOf(paths.iter().map(|path| request(path).frame(0)).collect())
         };
-        let one = |request: Request| Choice::AnyOf(vec![request.frame(0)]);
         let (get, set) = (
             each(Request::get),
             each(|path| Request::set(path, DATA, -1)),
@@ -126,26 +112,11 @@ impl Frames {
             Mix::Insert { nodes } => vec![(1, insert(nodes))],
             Mix::SyncedGet => vec![(1, get)],
             Mix::Create => {
-                let (path, acl) = (format!("{NEW}/n-"), [Acl::open()]);
-                vec![(
-                    1,
-                    one(Request::create(&path, DATA, &acl, flags::SEQUENTIAL)),
-                )]
+                let path = format!("{NEW}/n-");
+                let create = Request::create(&path, DATA, &[Acl::open()], flags::SEQUENTIAL);
+                vec![(1, Choice::AnyOf(vec![create.frame(0)]))]
             }
             Mix::WarmUp => vec![(1, get), (1, set), (2, Choice::CreateOrDelete)],
-            Mix::RaftKeeper => vec![
-                (2, Choice::CreateOrDelete),
-                (8, set),
-                (45, get),
-                (45, one(Request::children(LIST))),
-            ],
-            Mix::KeeperBench => vec![
-                (10, each(multi_read)),
-                (1, get),
-                (1, each(Request::children)),
-                (1, Choice::CreateOrDelete),
-                (1, one(multi_write(paths))),
-            ],
         };
         let weighted = (0..shares.len())
             .flat_map(|index| vec![index; shares[index].0])
@@ -233,37 +204,10 @@ fn create(path: &str) -> Op {
     })
 }
 
-fn multi_read(path: &str) -> Request {
-    Request::of(&Op::MultiRead(vec![
-        Op::GetData {
-            path: path.into(),
-            watch: false,
-        },
-        Op::GetChildren {
-            path: path.into(),
-            watch: false,
-        },
-    ]))
-}
-
-fn multi_write(paths: &[String]) -> Request {
-    let sets = paths.iter().cycle().take(14).map(|path| Op::SetData {
-        path: path.clone(),
-        data: Some(Bytes::from_static(DATA)),
-        version: -1,
-    });
-    let pairs = (0..3)
-        .map(|n| format!("{NEW}/multi-{n}"))
-        .flat_map(|path| [create(&path), Op::Delete { path, version: -1 }]);
-    Request::of(&Op::Multi(sets.chain(pairs).collect()))
-}
-
 /// The data of every node.
 pub const DATA: &[u8] = &[b'x'; 100];
 /// The parent of the nodes that loads create.
 const NEW: &str = "/bench/new";
-/// The node that RaftKeeper's mix lists.
-const LIST: &str = "/bench/list";
 /// The most nodes for [`Mix::Skewed`] and [`Mix::Insert`], whose paths have a fixed length.
 pub const MOST_NODES: usize = 10_000_000;
 /// The children of each parent in a large tree.

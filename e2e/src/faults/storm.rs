@@ -4,15 +4,15 @@
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use mio::net::TcpStream as MioStream;
 use mio::{Events, Interest, Poll, Token};
-use node_client::frames::{SET_WATCHES_XID, Ticket, take_frame};
+use node_client::frames::{Ticket, take_frame};
 use node_core::proto::data::Acl;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -45,8 +45,6 @@ struct Counts {
     lost: AtomicUsize,
     /// Time of the last [`Storm::mark`].
     marked: Mutex<Option<Instant>>,
-    /// The frames of [`Storm::set_watches`].
-    watches: OnceLock<Vec<Bytes>>,
 }
 
 /// A large number of running sessions.
@@ -78,27 +76,6 @@ impl Storm {
         };
         storm.mark();
         Ok(storm)
-    }
-
-    /// Makes each session send one of these `setWatches` after every later handshake. It then
-    /// counts as connected only when it has the reply. Only the first call has an effect.
-    pub fn set_watches(&self, requests: &[Request]) {
-        let frames = requests
-            .iter()
-            .map(|request| request.frame(SET_WATCHES_XID));
-        self.counts.watches.get_or_init(|| frames.collect());
-    }
-
-    /// Number of sessions that are connected now.
-    #[must_use]
-    pub fn connected(&self) -> usize {
-        self.counts.connected.load(Ordering::Relaxed)
-    }
-
-    /// Number of sessions that have expired since the last mark.
-    #[must_use]
-    pub fn expired(&self) -> usize {
-        self.counts.expired.load(Ordering::Relaxed)
     }
 
     /// Resets the clock and the counts.
@@ -185,8 +162,6 @@ enum State {
     Connecting(Instant),
     /// The handshake was sent at this time.
     Hello(Instant),
-    /// Setting watches since this time. The bytes are not sent yet.
-    Watching(Instant, Bytes),
     /// Connected with a session. The next ping is due at this time.
     Open(Instant),
 }
@@ -225,25 +200,6 @@ impl Guest {
                 Err(error) => return Err(error),
             }
         }
-    }
-
-    /// Sends as much of the watches as the connection takes.
-    fn flush(&mut self) -> std::io::Result<()> {
-        while let (State::Watching(_, rest), Some(stream)) = (&mut self.state, &mut self.stream)
-            && !rest.is_empty()
-        {
-            match stream.write(rest) {
-                Ok(n) => rest.advance(n),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
-    }
-
-    fn open(&mut self, counts: &Counts) {
-        self.state = State::Open(Instant::now() + PING);
-        counts.connected.fetch_add(1, Ordering::Relaxed);
     }
 
     fn frame(&mut self) -> Option<Bytes> {
@@ -299,8 +255,6 @@ impl Crowd {
             State::Connecting(since) | State::Hello(since) if now - since > HELLO => {
                 self.lose(number)
             }
-            // Apache's client waits this long for a reply.
-            State::Watching(since, _) if now - since > SESSION_TIMEOUT * 2 / 3 => self.lose(number),
             State::Open(due) if due <= now => {
                 guest.state = State::Open(now + PING);
                 let sent = guest
@@ -311,11 +265,7 @@ impl Crowd {
                     self.lose(number);
                 }
             }
-            State::Waiting(_)
-            | State::Connecting(_)
-            | State::Hello(_)
-            | State::Watching(..)
-            | State::Open(_) => {}
+            State::Waiting(_) | State::Connecting(_) | State::Hello(_) | State::Open(_) => {}
         }
         Ok(())
     }
@@ -342,22 +292,12 @@ impl Crowd {
         }
         let filled = guest.fill();
         while let Some(frame) = guest.frame() {
-            if matches!(guest.state, State::Watching(..)) {
-                let is_reply = frame.starts_with(&SET_WATCHES_XID.to_be_bytes());
-                if is_reply && frame.get(12..16) == Some(&[0; 4][..]) {
-                    guest.open(&self.counts);
-                }
-            } else if matches!(guest.state, State::Hello(_)) {
+            if matches!(guest.state, State::Hello(_)) {
                 match granted_session(Ticket::granted(frame), guest.session.as_ref()) {
                     Ok((session, _)) => {
                         guest.session = Some(session);
-                        match self.counts.watches.get() {
-                            Some(all) => {
-                                let frame = all[number % all.len()].clone();
-                                guest.state = State::Watching(Instant::now(), frame);
-                            }
-                            None => guest.open(&self.counts),
-                        }
+                        guest.state = State::Open(Instant::now() + PING);
+                        self.counts.connected.fetch_add(1, Ordering::Relaxed);
                     }
                     Err(ConnectError::Expired) => {
                         self.counts.expired.fetch_add(1, Ordering::Relaxed);
@@ -368,7 +308,7 @@ impl Crowd {
                 }
             }
         }
-        if filled.is_err() || guest.flush().is_err() {
+        if filled.is_err() {
             self.lose(number);
         }
     }

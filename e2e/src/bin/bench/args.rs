@@ -38,7 +38,7 @@ pub(crate) struct Args {
     /// Number of rounds; the tables show the medians
     #[arg(long, default_value_t = 5)]
     pub(crate) rounds: usize,
-    /// Seconds of each measurement; three times as many in the part `large`
+    /// Seconds of each measurement
     #[arg(long, default_value_t = 3)]
     pub(crate) seconds: u64,
     /// Seconds of writes to the large tree in each round of the parts `trees` and `catch-up`
@@ -53,13 +53,9 @@ pub(crate) struct Args {
     /// Seconds after which a system counts as never recovering
     #[arg(long, default_value_t = 60)]
     pub(crate) deadline: u64,
-    /// Nodes in the parts `keys`, `outage`, `large`, `lists`, `memory` and `backup`; `growth` goes
-    /// from a hundredth to ten times as many
+    /// Nodes in the parts `keys`, `outage`, `memory` and `backup`
     #[arg(long, default_value_t = 1_000_000)]
     pub(crate) nodes: usize,
-    /// Clients in the parts `storm` and `growth`, if the limit of open files allows so many
-    #[arg(long, default_value_t = 20_000)]
-    pub(crate) clients: usize,
     /// Sessions in the part `crowd`. Four servers must be able to open a file for each
     #[arg(long, default_value_t = 75_000)]
     pub(crate) sessions: usize,
@@ -111,22 +107,16 @@ pub(crate) enum Part {
     Field,
     /// Gets, sets and creates
     Loads,
-    /// The loads of RaftKeeper and keeper-bench
-    Published,
     /// A large tree with a skewed choice of keys: reads, writes, inserts, and latency at a fixed
     /// rate. Also `sync` and a read
     Keys,
     /// The same tree and fixed rate, and `kill -9` of the leader: failed and delayed requests
     Outage,
-    /// The slowest requests with five voters, and with three voters and two observers
-    Tail,
     /// Flushes by one, three and five writers at once, without any server
     Disk,
     /// The loads on the ensemble of `--servers`
     #[value(skip)]
     Remote,
-    /// A large tree: latency during snapshots, then a restart of all servers
-    Large,
     /// Ten times `--nodes`: writes against those of a small tree, then a restart of one member.
     /// Runs only if it is named
     Trees,
@@ -136,23 +126,15 @@ pub(crate) enum Part {
     /// Ten times `--nodes`: a planned restart after full load, and a new observer under 10,000
     /// writes a second. Runs only if it is named
     CatchUp,
-    /// Long lists of children, and another client's slowest read meanwhile
-    Lists,
     /// Memory of an idle server, a session, a node and a watch
     Memory,
     /// One client's writes through a follower, then `kill -9` of the leader
     Failover,
     /// New sessions per second
     Sessions,
-    /// All clients come back at once and set their watches again
-    Storm,
     /// Very many sessions with an ephemeral node and a watch on five voters, and `kill -9` of the
     /// leader
     Crowd,
-    /// The cost of scraping our servers every second
-    Scrapes,
-    /// Our server with more and more nodes, voters, observers and sessions
-    Growth,
     /// What up to 100 observers cost our leader for a write, with and without observer masters
     Observers,
     /// Backup, restore, `find` and `du` of a large tree, and the cost of shipping for writers

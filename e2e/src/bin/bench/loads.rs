@@ -17,10 +17,10 @@ use crate::{echo, flushes, setup, speed};
 
 /// Measures the loads on all systems. They share one ensemble for each system, unless their nodes
 /// would pile up.
-pub(crate) fn compare(cx: &mut Rounds<'_>, loads: &[Load]) -> Result<()> {
+pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     let (args, keys) = (cx.args, mix::keys());
     let mut kept: Vec<(System, Ensemble)> = Vec::new();
-    for load in loads {
+    for load in &ALL {
         let mut warmed = Vec::new();
         // The bare disk and the echo server are not slowed, so they bound nothing under other
         // conditions.
@@ -157,7 +157,7 @@ pub(crate) const fn load(name: &'static str, connections: usize, depth: usize, m
     }
 }
 
-pub(crate) const OWN: [Load; 10] = [
+pub(crate) const ALL: [Load; 10] = [
     load("get, n60 d20", 60, 20, Mix::Set(0)),
     load("get, n600 d1", 600, 1, Mix::Set(0)),
     load("10 % set, n60 d20", 60, 20, Mix::Set(10)),
@@ -170,14 +170,4 @@ pub(crate) const OWN: [Load; 10] = [
     load("create, n60 d20", 60, 20, Mix::Create),
 ];
 
-/// RaftKeeper's charts end at 1,000 client threads. keeper-bench's example has 20 threads on two
-/// sessions.
-pub(crate) const PUBLISHED: [Load; 3] = [
-    load("RaftKeeper mix, n1000 d1", 1000, 1, Mix::RaftKeeper),
-    load("keeper-bench mix, n2 d10", 2, 10, Mix::KeeperBench),
-    load("RaftKeeper create, n1000 d1", 1000, 1, Mix::Create),
-];
-
-/// The load on large trees and ensembles.
-pub(crate) const MODERATE: Load = load("10 % set, n60 d5", 60, 5, Mix::Set(10));
 const WARM_UP: Load = load("warm-up", 60, 20, Mix::WarmUp);

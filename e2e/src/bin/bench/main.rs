@@ -13,14 +13,11 @@ mod backup;
 mod crowd;
 mod growth;
 mod keys;
-mod lists;
 mod loads;
 mod memory;
 mod observers;
 mod recovery;
 mod remote;
-mod scrapes;
-mod tail;
 mod trees;
 
 mod echo;
@@ -40,7 +37,7 @@ use e2e::faults::lab::in_lab;
 use e2e::servers::Kind;
 use e2e::tools;
 
-use args::{Args, Part, System};
+use args::{Args, Part};
 use results::Results;
 use rounds::Rounds;
 
@@ -81,45 +78,31 @@ fn run(args: &Args) -> Result<()> {
          CPU and RSS MiB: all servers together. Never: not within {} s.",
         results.conditions, args.deadline
     );
-    // This comes first, because the servers inherit the limit of open files.
-    let clients = e2e::faults::storm::room_for(args.clients);
+    // This comes first, because the servers inherit the limit of open files. Most parts need far
+    // fewer, so a lower limit is no error.
+    let _ = e2e::faults::storm::room_for(MOST_CONNECTIONS);
     for &part in args.selected_parts() {
         let mut cx = Rounds {
             args,
             part,
             results: &mut results,
         };
-        let nodes = args.nodes;
         match part {
             Part::Java => applications::shared_sessions(&mut cx)?,
             Part::Recipes => applications::recipes(&mut cx)?,
             Part::Field => applications::field(&mut cx)?,
-            Part::Loads => loads::compare(&mut cx, &loads::OWN)?,
-            Part::Published => loads::compare(&mut cx, &loads::PUBLISHED)?,
+            Part::Loads => loads::table(&mut cx)?,
             Part::Keys => keys::table(&mut cx)?,
             Part::Outage => keys::outage(&mut cx)?,
             Part::Crowd => crowd::table(&mut cx),
             Part::Restart => trees::longest_log(&mut cx)?,
-            Part::Large => cx.fresh(
-                &format!("{nodes} nodes, snapshots, 10 % set, n60 d5"),
-                growth::large,
-            ),
-            Part::Tail => tail::table(&mut cx)?,
             Part::Disk => flushes::table(&mut cx),
             Part::Remote => remote::table(&mut cx)?,
             Part::CatchUp => trees::catch_up(&mut cx)?,
             Part::Trees => trees::table(&mut cx)?,
-            Part::Lists => lists::table(&mut cx),
             Part::Memory => cx.fresh("memory", memory::measure),
             Part::Failover => recovery::failover(&mut cx),
             Part::Sessions => cx.fresh("new sessions, 60 at a time", loads::new_sessions),
-            Part::Storm => cx.fresh(&format!("storm of {clients} clients"), |args, system| {
-                recovery::storm(args, system, clients)
-            }),
-            Part::Scrapes => cx.run("metrics of all servers", &[System::Ours], |_| {
-                scrapes::measure(args)
-            }),
-            Part::Growth => growth::table(&mut cx, clients),
             Part::Observers => observers::table(&mut cx),
             Part::Backup => backup::table(&mut cx)?,
         }
@@ -157,3 +140,6 @@ fn conditions(args: &Args) -> Result<String> {
         args.rounds, args.seconds
     ))
 }
+
+/// The connections of one server in the part `crowd`, which has the most.
+const MOST_CONNECTIONS: usize = 20_000;

@@ -28,7 +28,7 @@ pub(crate) fn measure(args: &Args, system: System) -> Result<Sample> {
     let with_nodes = used(&ensemble)?;
     // On each server, 100 clients watch the same 10,000 nodes.
     let watched = args.nodes.min(10_000);
-    let request = setup::watches(0..watched);
+    let request = setup::watches(watched);
     let mut watchers = Vec::new();
     for address in ensemble.addresses().repeat(100) {
         let mut client = setup::connect(address)?;

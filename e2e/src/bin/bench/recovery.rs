@@ -1,4 +1,4 @@
-//! The time until clients are served again after servers were killed. A missed deadline is a
+//! The time until clients are served again after the leader was killed. A missed deadline is a
 //! result, not an error.
 
 use std::net::SocketAddr;
@@ -7,11 +7,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use e2e::client::{Client, Request, Session};
-use e2e::faults::storm::Storm;
 use e2e::histogram::Histogram;
 use e2e::mix::DATA;
-use e2e::report::say;
-use e2e::servers::{Ensemble, MAX_WAIT, Server, four_letter_word, wait_for};
+use e2e::servers::{Server, four_letter_word};
 
 use crate::args::{Args, System};
 use crate::etcd::Etcd;
@@ -39,59 +37,6 @@ pub(crate) fn failover(cx: &mut Rounds<'_>) {
         ensemble.passed()?;
         Ok(sample)
     });
-}
-
-/// Kills all servers, and measures the time from their start to a new client's first write.
-pub(crate) fn restart(args: &Args, ensemble: &mut Ensemble) -> Result<Sample> {
-    ensemble.kill_all()?;
-    let start = Instant::now();
-    ensemble.servers.iter_mut().try_for_each(Server::start)?;
-    let mut writer = Writer::new(ensemble.addresses());
-    Ok(vec![(
-        "restart to write s",
-        seconds_until(args, start, || writer.set().is_ok()),
-    )])
-}
-
-/// Restarts all servers under many clients, as in apache/dubbo issue 12189. A client is back when
-/// its watches are confirmed. The servers get the watches only after the restart, since they would
-/// lose them anyway.
-pub(crate) fn storm(args: &Args, system: System, clients: usize) -> Result<Sample> {
-    let mut ensemble = setup::start(&setup::spec(args, system), STORM_NODES)?;
-    let mut storm = Storm::start(&ensemble.addresses(), clients)?;
-    say(format!("  connected after {}", storm.settle(2 * MAX_WAIT)?));
-    // If fewer clients fit than were asked for, each has more watches.
-    let each = (args.clients * STORM_WATCHES).div_ceil(clients);
-    let requests: Vec<_> = (0..STORM_NODES / each)
-        .map(|n| setup::watches(n * each..(n + 1) * each))
-        .collect();
-    storm.set_watches(&requests);
-    ensemble.kill_all()?;
-    wait_for("the clients to notice", MAX_WAIT, || {
-        Ok((storm.connected() == 0).then_some(()))
-    })?;
-    storm.mark();
-    let start = Instant::now();
-    ensemble.servers.iter_mut().try_for_each(Server::start)?;
-    let mut writer = Writer::new(ensemble.addresses());
-    let most = seconds_until(args, start, || storm.connected() * 100 >= clients * 99);
-    let all = seconds_until(args, start, || {
-        storm.connected() == clients && writer.set().is_ok()
-    });
-    let mut sample = vec![
-        ("all back and a write s", all),
-        ("99 % back s", most),
-        ("clients back", storm.connected() as f64),
-        ("sessions expired", storm.expired() as f64),
-    ];
-    let watch_count = |server| monitored(server, "zk_watch_count");
-    let watches: Option<f64> = ensemble.servers.iter().map(watch_count).sum();
-    sample.extend(watches.map(|count| ("watches", count)));
-    // Killing first means that a server that died in the storm is no error.
-    ensemble.kill_all()?;
-    storm.stop();
-    ensemble.passed()?;
-    Ok(sample)
 }
 
 fn write_and_kill(
@@ -181,6 +126,3 @@ impl Writer {
 }
 
 const REPLY_WAIT: Duration = Duration::from_secs(5);
-const STORM_NODES: usize = 330_000;
-/// Watches of each client: 9 million for 20,000 clients.
-const STORM_WATCHES: usize = 450;

@@ -6,12 +6,12 @@ use std::net::SocketAddr;
 use anyhow::{Context, Result, ensure};
 
 use e2e::client::{Client, Request, code};
+use e2e::load::Load;
 use e2e::mix::{self, Mix};
 
 use crate::args::System;
-use crate::loads::{MODERATE, OWN};
 use crate::rounds::Rounds;
-use crate::{setup, speed};
+use crate::{loads, setup, speed};
 
 pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     let (args, servers) = (cx.args, &cx.args.servers);
@@ -24,7 +24,7 @@ pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     with_session(servers[0], mix::prepare)?;
     let measured = check_ensemble(servers).map(|()| {
         // Creates would fill the servers' memory.
-        for load in OWN
+        for load in loads::ALL
             .iter()
             .chain([&MODERATE])
             .filter(|it| it.mix != Mix::Create)
@@ -83,3 +83,4 @@ fn delete(client: &mut Client, path: &str) -> Result<()> {
 }
 
 const ROOT: &str = "/bench";
+const MODERATE: Load = loads::load("10 % set, n60 d5", 60, 5, Mix::Set(10));

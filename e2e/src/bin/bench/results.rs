@@ -145,19 +145,19 @@ mod tests {
         let mut results = Results::default();
         for (ours, apache) in [(1.0, NEVER), (9.0, 5.0), (2.0, NEVER)] {
             results.add(
-                Part::Storm,
+                Part::Failover,
                 "x",
                 System::Ours,
                 vec![("a", ours), ("b", ours)],
             );
             results.add(
-                Part::Storm,
+                Part::Failover,
                 "x",
                 System::Apache,
                 vec![("a", 8.0), ("b", apache)],
             );
         }
-        let table = results.markdown(Part::Storm);
+        let table = results.markdown(Part::Failover);
         assert!(table.contains("| x | ours | 2 | 2 |\n| x | Apache | 8 | never |"));
         assert!(table.ends_with("| x | **ours / Apache** | 0.250× |  |\n"));
     }

@@ -1,7 +1,6 @@
 //! Starts ensembles, and fills them with nodes, sessions and watches. Measures nothing.
 
 use std::net::{SocketAddr, TcpStream};
-use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -84,11 +83,11 @@ pub(crate) fn spread(nodes: usize) -> Vec<String> {
         .collect()
 }
 
-/// A request for data watches on these nodes of a filled tree. None of them fires at once.
-pub(crate) fn watches(nodes: Range<usize>) -> Request {
+/// A request for data watches on the first nodes of a filled tree. None of them fires at once.
+pub(crate) fn watches(nodes: usize) -> Request {
     Request::of(&Op::SetWatches(SetWatches {
         relative_zxid: Zxid(i64::MAX),
-        data: nodes.map(mix::node).collect(),
+        data: (0..nodes).map(mix::node).collect(),
         ..SetWatches::default()
     }))
 }

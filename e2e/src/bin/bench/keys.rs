@@ -21,7 +21,7 @@ use crate::args::{Args, System};
 use crate::etcd::Etcd;
 use crate::results::Sample;
 use crate::rounds::Rounds;
-use crate::{flushes, growth, loads, setup, speed, trees};
+use crate::{flushes, loads, setup, snapshots, speed, trees};
 
 pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     let (args, nodes) = (cx.args, cx.args.nodes);
@@ -55,7 +55,7 @@ pub(crate) fn outage(cx: &mut Rounds<'_>) -> Result<()> {
             if system.is_java() {
                 steady(args, ensemble, args.java_warm_up / 4)?;
             }
-            growth::finish_snapshots(ensemble)?;
+            snapshots::finish(ensemble)?;
             flushes::wait_for_calm()?;
             let sample = kill_leader(args, ensemble);
             ensemble.start_all()?;
@@ -81,7 +81,7 @@ impl Resting {
         let measure = |ensemble: &Ensemble, seconds| loop {
             let start = end_of_warm_up(args);
             let mut sample = loads::measure(args, ensemble, load, &keys, seconds)?;
-            let snapshots = growth::snapshots_since(ensemble, start)?;
+            let snapshots = snapshots::written_since(ensemble, start)?;
             if snapshots == 0 || !only_reads {
                 sample.push(("snapshots", snapshots as f64));
                 return Ok(sample);
@@ -89,7 +89,7 @@ impl Resting {
             // Reads cause none, but our servers may take the snapshot for the filled tree up to a
             // minute later.
             say("  a snapshot of earlier writes has fallen into the reads: repeating them");
-            growth::finish_snapshots(ensemble)?;
+            snapshots::finish(ensemble)?;
         };
         self.compare(cx, &case, measure, etcd.as_ref())
     }
@@ -119,7 +119,7 @@ impl Resting {
                 if !warmed.contains(&system) {
                     // Each load takes other paths through the code, and should not pay for a
                     // snapshot of the last one.
-                    growth::finish_snapshots(ensemble)?;
+                    snapshots::finish(ensemble)?;
                     if system.is_java() {
                         measure(ensemble, args.java_warm_up / 4)?;
                     }
@@ -185,7 +185,7 @@ fn start(args: &Args, system: System) -> Result<Ensemble> {
     let ensemble = setup::start(&spec, 0)?;
     loads::warm_up_java(args, system, &ensemble)?;
     setup::add_nodes(&ensemble, args.nodes)?;
-    growth::finish_snapshots(&ensemble)?;
+    snapshots::finish(&ensemble)?;
     Ok(ensemble)
 }
 
@@ -213,7 +213,7 @@ fn steady(args: &Args, ensemble: &Ensemble, seconds: u64) -> Result<Sample> {
         "client's lag p99 ms",
         outcome.lag.quantile(0.99) as f64 / 1e6,
     ));
-    let snapshots = growth::snapshots_since(ensemble, start)?;
+    let snapshots = snapshots::written_since(ensemble, start)?;
     sample.push(("snapshots", snapshots as f64));
     Ok(sample)
 }

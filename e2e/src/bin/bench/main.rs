@@ -11,7 +11,6 @@ mod speed;
 mod applications;
 mod backup;
 mod crowd;
-mod growth;
 mod keys;
 mod loads;
 mod memory;
@@ -26,6 +25,7 @@ mod flushes;
 mod java;
 mod plot;
 mod sessions;
+mod snapshots;
 
 use std::fs;
 

@@ -18,7 +18,7 @@ use e2e::servers::{Ensemble, MAX_WAIT, Server, wait_for};
 use crate::args::{Args, System};
 use crate::results::Sample;
 use crate::rounds::Rounds;
-use crate::{flushes, growth, loads, recovery, setup};
+use crate::{flushes, loads, recovery, setup, snapshots};
 
 /// Fills the large tree once for all rounds. Leaves out Apache's servers, whose heap is too small
 /// for it.
@@ -64,7 +64,7 @@ pub(crate) fn longest_log(cx: &mut Rounds<'_>) -> Result<()> {
         let mut ensemble = start_from_snapshots(args, system, nodes)?;
         let (id, base) = write_until_snapshots(&ensemble, nodes)?;
         ensemble.server(id).kill()?;
-        growth::finish_snapshots(&ensemble)?;
+        snapshots::finish(&ensemble)?;
         cx.run(&case, &[system], |_| replay(ensemble.server(id), base));
         ensemble.passed()?;
     }
@@ -89,7 +89,7 @@ pub(crate) fn catch_up(cx: &mut Rounds<'_>) -> Result<()> {
             let start = start_member(ensemble.server(follower))?;
             // The voters share the cores and the disk with the observer, as they would nowhere
             // else.
-            growth::finish_snapshots(&ensemble)?;
+            snapshots::finish(&ensemble)?;
             let join = join_under_writes(&mut observer, &ensemble, nodes)?;
             Ok(vec![
                 ("planned restart s", start),
@@ -227,10 +227,10 @@ struct Writes {
 fn small_writes(args: &Args, system: System, nodes: usize, large: &Ensemble) -> Result<Writes> {
     let small = setup::start(&setup::spec(args, system), nodes)?;
     loop {
-        growth::finish_snapshots(large)?;
+        snapshots::finish(large)?;
         let start = SystemTime::now();
         let writes = writes(args, &small, nodes, SMALL_SECONDS.min(args.tree_seconds))?;
-        if growth::snapshots_since(large, start)? == 0 {
+        if snapshots::written_since(large, start)? == 0 {
             return small.passed().map(|()| writes);
         }
     }
@@ -279,7 +279,7 @@ fn restarts(large: &mut Ensemble) -> Result<[f64; 2]> {
     wait_for("the member's snapshot", 4 * MAX_WAIT, || {
         Ok((files(&follower.data_dir(), "snapshot.")? != old).then_some(()))
     })?;
-    growth::finish_snapshots(large)?;
+    snapshots::finish(large)?;
     Ok([with_log, restart(large.server(id))?])
 }
 

@@ -9,15 +9,15 @@ use e2e::servers::{Ensemble, MAX_WAIT, wait_for};
 
 /// Waits until no server has written to a snapshot for a second. Otherwise a restart would replay
 /// the log that filled the tree.
-pub(crate) fn finish_snapshots(ensemble: &Ensemble) -> Result<()> {
+pub(crate) fn finish(ensemble: &Ensemble) -> Result<()> {
     wait_for("the snapshots", 4 * MAX_WAIT, || {
-        let recent = snapshots_since(ensemble, SystemTime::now() - Duration::from_secs(1))?;
+        let recent = written_since(ensemble, SystemTime::now() - Duration::from_secs(1))?;
         Ok((recent == 0).then_some(()))
     })
 }
 
 /// Number of snapshot files that all servers have written to since `start`.
-pub(crate) fn snapshots_since(ensemble: &Ensemble, start: SystemTime) -> Result<usize> {
+pub(crate) fn written_since(ensemble: &Ensemble, start: SystemTime) -> Result<usize> {
     let mut count = 0;
     for server in &ensemble.servers {
         for file in fs::read_dir(server.data_dir().join("version-2"))?.flatten() {

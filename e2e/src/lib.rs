@@ -11,6 +11,7 @@ pub mod check;
 pub mod client;
 pub mod conditions;
 pub mod config;
+pub mod connection;
 pub mod faults;
 pub mod garbage;
 pub mod generator;

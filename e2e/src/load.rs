@@ -2,19 +2,18 @@
 //! flight on each. It must be cheap, because it shares the cores with the servers that it measures.
 //! So it makes only one read call and one write call per batch of replies.
 
-use std::io::{ErrorKind, Read, Write as _};
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail, ensure};
-use bytes::{Buf, BufMut, BytesMut};
-use mio::net::TcpStream as MioStream;
-use mio::{Events, Interest, Poll, Token};
+use anyhow::{Context, Result, ensure};
+use bytes::Bytes;
+use mio::{Events, Poll, Token};
 
 use crate::client::{Client, Request};
+use crate::connection::Connection;
 use crate::histogram::Histogram;
 use crate::mix::{Frames, Mix, OwnNode};
-use crate::stream::Stream;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 const READ_SIZE: usize = 16 << 10;
@@ -45,126 +44,79 @@ pub struct Measured {
     pub operations: u64,
 }
 
-/// A connection and its requests in flight.
-struct Connection {
-    stream: Stream<MioStream>,
-    /// Input buffer. Its first `filled` bytes have been read but not processed.
-    input: Vec<u8>,
-    filled: usize,
-    output: BytesMut,
-    /// Send times of the requests in flight, as a ring. In nanoseconds since the start.
-    sent: Vec<u64>,
-    oldest: usize,
+/// A session and its requests in flight.
+struct Line {
+    connection: Connection,
+    /// Send times of the requests in flight, oldest first. In nanoseconds since the start.
+    sent: VecDeque<u64>,
     xid: i32,
     own: OwnNode,
     /// The sync that precedes each request of [`Mix::SyncedGet`].
-    sync: Option<Request>,
+    sync: Option<Bytes>,
     /// True if the sync of the oldest request is answered.
     is_synced: bool,
 }
 
-impl Connection {
-    fn open(address: SocketAddr, load: &Load) -> Result<Self> {
+impl Line {
+    fn open(poll: &Poll, token: Token, address: SocketAddr, load: &Load) -> Result<Self> {
         let client = Client::connect(address, SESSION_TIMEOUT)?;
         let own = OwnNode::new(client.session().id);
-        let stream = client.into_stream();
-        stream.socket.set_nonblocking(true)?;
+        let mut connection = Connection::new(READ_SIZE);
+        connection.adopt(poll, token, client)?;
         Ok(Self {
-            stream: stream.map(MioStream::from_std),
-            input: vec![0; READ_SIZE],
-            filled: 0,
-            output: BytesMut::new(),
-            sent: vec![0; load.depth],
-            oldest: 0,
+            connection,
+            sent: VecDeque::with_capacity(load.depth),
             xid: 0,
             own,
-            sync: (load.mix == Mix::SyncedGet).then(|| Request::sync("/bench")),
+            sync: (load.mix == Mix::SyncedGet).then(|| Request::sync("/bench").frame(0)),
             is_synced: false,
         })
     }
 
-    fn request(&mut self, now: u64, slot: usize, frames: &mut Frames) {
+    fn request(&mut self, now: u64, frames: &mut Frames) {
         self.xid = if self.xid >= i32::MAX - 1 {
             1
         } else {
             self.xid + 1
         };
         if let Some(sync) = &self.sync {
-            sync.write_frame(self.xid, &mut self.output);
+            self.connection.queue(self.xid, sync);
             self.xid += 1;
         }
         let frame = frames.choose(&mut self.own);
-        self.output.put_slice(&frame[..4]);
-        self.output.put_i32(self.xid);
-        self.output.put_slice(&frame[8..]);
-        self.sent[slot] = now;
+        self.connection.queue(self.xid, frame);
+        self.sent.push_back(now);
     }
 
-    /// Reads the available input. Returns true if there may be more.
-    fn fill(&mut self) -> Result<bool> {
-        match self.stream.read(&mut self.input[self.filled..]) {
-            Ok(0) => bail!("the server closed the connection"),
-            Ok(n) => {
-                self.filled += n;
-                Ok(self.filled == self.input.len() || self.stream.may_have_more())
-            }
-            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(false),
-            Err(error) => Err(error.into()),
-        }
-    }
-
-    /// Processes all complete replies in the input buffer and returns their number. While `more` is
-    /// true, each reply is followed by a new request in the output buffer.
+    /// Processes all complete replies that have been read, and returns their number. While `more`
+    /// is true, a new request is queued for each reply.
     fn replies(
         &mut self,
         now: u64,
         frames: &mut Frames,
-        latency: Option<&mut Histogram>,
+        mut latency: Option<&mut Histogram>,
         more: bool,
     ) -> Result<u64> {
-        let (mut count, mut start) = (0, 0);
-        let mut latency = latency;
-        while let Some(head) = self.input[start..self.filled].first_chunk::<20>() {
-            let len = u32::from_be_bytes([head[0], head[1], head[2], head[3]]) as usize + 4;
-            if self.filled - start < len {
-                ensure!(len <= READ_SIZE, "a reply of {len} bytes is too large");
-                break;
-            }
-            let err = i32::from_be_bytes([head[16], head[17], head[18], head[19]]);
+        let mut count = 0;
+        while let Some(frame) = self.connection.next_frame() {
+            // Decoding the header would take a copy of the frame.
+            let &[.., a, b, c, d] = frame.first_chunk::<16>().context("a reply is too short")?;
+            let err = i32::from_be_bytes([a, b, c, d]);
             ensure!(err == 0, "error code {err}");
-            start += len;
             self.is_synced = self.sync.is_some() && !self.is_synced;
             if self.is_synced {
                 continue;
             }
-            let slot = self.oldest;
+            let sent = self.sent.pop_front().context("a reply has no request")?;
             if let Some(latency) = &mut latency {
-                latency.add(now - self.sent[slot]);
+                latency.add(now - sent);
             }
-            self.oldest = if slot + 1 == self.sent.len() {
-                0
-            } else {
-                slot + 1
-            };
             if more {
-                self.request(now, slot, frames);
+                self.request(now, frames);
             }
             count += 1;
         }
-        self.input.copy_within(start..self.filled, 0);
-        self.filled -= start;
         Ok(count)
-    }
-
-    fn flush(&mut self) -> Result<()> {
-        while !self.output.is_empty() {
-            match self.stream.write(&self.output) {
-                Ok(n) => self.output.advance(n),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Ok(())
     }
 }
 
@@ -225,7 +177,7 @@ enum Phase {
 
 /// A running load. Times are in nanoseconds since its start.
 struct Run {
-    connections: Vec<Connection>,
+    lines: Vec<Line>,
     frames: Frames,
     start: Instant,
     phase: Phase,
@@ -239,16 +191,10 @@ struct Run {
 
 impl Run {
     fn start(load: &Load, paths: &[String], addresses: &[SocketAddr], poll: &Poll) -> Result<Self> {
-        let mut connections = Vec::new();
-        for index in 0..load.connections {
-            let mut connection = Connection::open(addresses[index % addresses.len()], load)?;
-            let interest = Interest::READABLE | Interest::WRITABLE;
-            poll.registry()
-                .register(&mut connection.stream.socket, Token(index), interest)?;
-            connections.push(connection);
-        }
+        let open =
+            |index: usize| Line::open(poll, Token(index), addresses[index % addresses.len()], load);
         let mut run = Self {
-            connections,
+            lines: (0..load.connections).map(open).collect::<Result<_>>()?,
             frames: Frames::new(load.mix, paths),
             start: Instant::now(),
             phase: Phase::WarmUp,
@@ -258,10 +204,10 @@ impl Run {
             latency: Histogram::default(),
             seconds: Vec::new(),
         };
-        for connection in &mut run.connections {
+        for line in &mut run.lines {
             let now = run.start.elapsed().as_nanos() as u64;
-            (0..load.depth).for_each(|slot| connection.request(now, slot, &mut run.frames));
-            connection.flush()?;
+            (0..load.depth).for_each(|_| line.request(now, &mut run.frames));
+            line.connection.flush()?;
         }
         Ok(run)
     }
@@ -274,11 +220,11 @@ impl Run {
     fn serve(&mut self, index: usize, readable: bool) -> Result<()> {
         let mut more = readable;
         while more {
-            more = self.connections[index].fill()?;
+            more = self.lines[index].connection.read_once()?;
             let now = self.now();
             let go_on = self.phase != Phase::Drain;
             let latency = (self.phase == Phase::Measure).then_some(&mut self.latency);
-            let count = self.connections[index].replies(now, &mut self.frames, latency, go_on)?;
+            let count = self.lines[index].replies(now, &mut self.frames, latency, go_on)?;
             match self.phase {
                 Phase::WarmUp => {}
                 Phase::Measure => {
@@ -291,14 +237,14 @@ impl Run {
                 Phase::Drain => self.outstanding -= count as usize,
             }
         }
-        self.connections[index].flush()
+        Ok(self.lines[index].connection.flush()?)
     }
 
     /// Closes the sessions, so that they do not slow down the next load, and computes the result.
     fn finish(mut self, time: Duration) -> Result<Measured> {
-        for connection in &mut self.connections {
-            Request::close().write_frame(connection.xid, &mut connection.output);
-            connection.flush()?;
+        for line in &mut self.lines {
+            line.connection.queue(line.xid, &Request::close().frame(0));
+            line.connection.flush()?;
         }
         let operations = self.latency.total();
         let rate = operations as f64 / ((self.end - self.begin) as f64 / 1e9);

@@ -6,23 +6,22 @@
 //! fail, and later ones wait.
 
 use std::collections::VecDeque;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use bytes::{Buf, BufMut, BytesMut};
-use mio::net::TcpStream;
-use mio::{Events, Interest, Poll, Token};
-use node_client::frames::{split_reply, take_frame};
+use bytes::Bytes;
+use mio::{Events, Poll, Token};
+use node_client::frames::split_reply;
 use rustix::event::{PollFd, PollFlags};
 
 use crate::client::{Client, ConnectError, Request, Session};
+use crate::connection::Connection;
 use crate::histogram::Histogram;
 use crate::mix::{Frames, Mix, OwnNode};
 use crate::servers::MAX_WAIT;
-use crate::stream::Stream;
 
 /// A load whose connections take turns at even intervals.
 #[derive(Clone, Copy, Debug)]
@@ -118,7 +117,6 @@ struct Run {
     poll: Poll,
     lines: Vec<Line>,
     frames: Frames,
-    buffer: Vec<u8>,
     schedule: Schedule,
     start: Instant,
     warm_up: Duration,
@@ -128,20 +126,14 @@ struct Run {
 
 /// A session and its unanswered requests.
 struct Line {
-    link: Link,
+    connection: Connection,
+    /// While the connection is closed, this thread looks for a member that resumes the session.
+    resuming: Option<JoinHandle<Result<Client>>>,
     session: Session,
     own: OwnNode,
     xid: i32,
-    input: BytesMut,
-    output: BytesMut,
     /// The times at which the unanswered requests were due, oldest first.
     due: VecDeque<Duration>,
-}
-
-enum Link {
-    Open(Stream<TcpStream>),
-    /// A thread looks for a member that resumes the session.
-    Lost(JoinHandle<Result<Client>>),
 }
 
 impl Run {
@@ -149,22 +141,22 @@ impl Run {
         let poll = Poll::new()?;
         let open = |index: usize| {
             let client = Client::connect(addresses[index % addresses.len()], SESSION_TIMEOUT)?;
-            Ok(Line {
+            let mut line = Line {
+                connection: Connection::new(READ_SIZE),
+                resuming: None,
                 session: client.session().clone(),
                 own: OwnNode::new(client.session().id),
-                link: Link::open(&poll, index, client)?,
                 xid: 0,
-                input: BytesMut::new(),
-                output: BytesMut::new(),
                 due: VecDeque::new(),
-            })
+            };
+            line.connection.adopt(&poll, Token(index), client)?;
+            Ok(line)
         };
         Ok(Self {
             addresses: addresses.to_vec(),
             lines: (0..load.connections).map(open).collect::<Result<_>>()?,
             poll,
             frames: Frames::new(load.mix, &[]),
-            buffer: vec![0; 16 << 10],
             schedule: Schedule {
                 rate: load.rate,
                 taken: 0,
@@ -181,22 +173,20 @@ impl Run {
         if due >= self.warm_up {
             let lag = self.start.elapsed() - due;
             self.outcome.lag.add(lag.as_nanos() as u64);
-            self.outcome.held_back += u64::from(matches!(line.link, Link::Lost(_)));
+            self.outcome.held_back += u64::from(line.resuming.is_some());
         }
         line.xid += 1;
         let frame = self.frames.choose(&mut line.own);
-        line.output.put_slice(&frame[..4]);
-        line.output.put_i32(line.xid);
-        line.output.put_slice(&frame[8..]);
+        line.connection.queue(line.xid, frame);
         line.due.push_back(due);
-        if line.flush().is_err() {
+        if line.connection.flush().is_err() {
             self.lose(index);
         }
     }
 
     fn serve(&mut self, index: usize) {
-        let line = &mut self.lines[index];
-        let exchanged = line.fill(&mut self.buffer).and_then(|()| line.flush());
+        let connection = &mut self.lines[index].connection;
+        let exchanged = connection.read_all().and_then(|()| connection.flush());
         // Replies that came before the end of a connection count.
         if self.take_replies(index).and(exchanged).is_err() {
             self.lose(index);
@@ -205,8 +195,8 @@ impl Run {
 
     fn take_replies(&mut self, index: usize) -> io::Result<()> {
         let (line, now) = (&mut self.lines[index], self.start.elapsed());
-        while let Some(frame) = take_frame(&mut line.input, usize::MAX)? {
-            let (header, _) = split_reply(frame)?;
+        while let Some(frame) = line.connection.next_frame() {
+            let (header, _) = split_reply(Bytes::copy_from_slice(frame))?;
             line.session.last_zxid = line.session.last_zxid.max(header.zxid.0);
             let due = line.due.pop_front().ok_or(ErrorKind::InvalidData)?;
             if due < self.warm_up {
@@ -227,30 +217,22 @@ impl Run {
         let line = &mut self.lines[index];
         let in_flight = line.due.drain(..).filter(|due| *due >= self.warm_up);
         self.outcome.failed += in_flight.count() as u64;
-        line.input.clear();
-        line.output.clear();
+        line.connection.close();
         let (mut addresses, session) = (self.addresses.clone(), line.session.clone());
         addresses.rotate_left((index + 1) % self.addresses.len());
-        line.link = Link::Lost(thread::spawn(move || resume(&addresses, &session)));
+        line.resuming = Some(thread::spawn(move || resume(&addresses, &session)));
     }
 
     /// Goes on with the sessions that were resumed. Returns true if any session was without a
     /// connection.
     fn take_back_sessions(&mut self) -> Result<bool> {
         let mut was_any_lost = false;
-        for index in 0..self.lines.len() {
-            let Link::Lost(thread) = &self.lines[index].link else {
-                continue;
-            };
-            was_any_lost = true;
-            if thread.is_finished() {
-                let mut line = self.lines.remove(index);
-                if let Link::Lost(thread) = line.link {
-                    let client = thread.join().expect("connecting does not panic")?;
-                    // The first event of the new socket sends the requests that wait.
-                    line.link = Link::open(&self.poll, index, client)?;
-                }
-                self.lines.insert(index, line);
+        for (index, line) in self.lines.iter_mut().enumerate() {
+            was_any_lost |= line.resuming.is_some();
+            if let Some(thread) = line.resuming.take_if(|thread| thread.is_finished()) {
+                let client = thread.join().expect("connecting does not panic")?;
+                // The first event of the new socket sends the requests that wait.
+                line.connection.adopt(&self.poll, Token(index), client)?;
             }
         }
         Ok(was_any_lost)
@@ -258,51 +240,12 @@ impl Run {
 
     /// Closes the sessions, so that they do not slow down the next load.
     fn finish(mut self) -> Result<Outcome> {
+        let close = Request::close().frame(0);
         for line in &mut self.lines {
-            Request::close().write_frame(line.xid + 1, &mut line.output);
-            line.flush()?;
+            line.connection.queue(line.xid + 1, &close);
+            line.connection.flush()?;
         }
         Ok(self.outcome)
-    }
-}
-
-impl Line {
-    /// Reads the available input. Fails if the connection has ended.
-    fn fill(&mut self, buffer: &mut [u8]) -> io::Result<()> {
-        while let Link::Open(stream) = &mut self.link {
-            match stream.read(buffer) {
-                Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-                Ok(count) => self.input.put_slice(&buffer[..count]),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        while let Link::Open(stream) = &mut self.link
-            && !self.output.is_empty()
-        {
-            match stream.write(&self.output) {
-                Ok(count) => self.output.advance(count),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Link {
-    fn open(poll: &Poll, index: usize, client: Client) -> Result<Self> {
-        let stream = client.into_stream();
-        stream.socket.set_nonblocking(true)?;
-        let mut stream = stream.map(TcpStream::from_std);
-        let interest = Interest::READABLE | Interest::WRITABLE;
-        poll.registry()
-            .register(&mut stream.socket, Token(index), interest)?;
-        Ok(Self::Open(stream))
     }
 }
 
@@ -321,6 +264,7 @@ fn resume(addresses: &[SocketAddr], session: &Session) -> Result<Client> {
 }
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+const READ_SIZE: usize = 16 << 10;
 /// The least time for which the load goes on after the last client is back.
 const AFTERMATH: Duration = Duration::from_secs(1);
 

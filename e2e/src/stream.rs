@@ -28,7 +28,7 @@ impl<S: Read + Write> Stream<S> {
     /// blocking.
     pub fn new(mut socket: S, to: IpAddr, config: Option<Arc<ClientConfig>>) -> io::Result<Self> {
         let Some(config) = config else {
-            return Ok(Self { socket, tls: None });
+            return Ok(Self::plain(socket));
         };
         let mut connection = ClientConnection::new(config, to.into()).map_err(io::Error::other)?;
         while connection.is_handshaking() {
@@ -43,6 +43,11 @@ impl<S: Read + Write> Stream<S> {
             socket,
             tls: Some(Box::new(tls)),
         })
+    }
+
+    /// A stream without TLS.
+    pub fn plain(socket: S) -> Self {
+        Self { socket, tls: None }
     }
 
     /// The same connection with another kind of socket.

@@ -1,7 +1,6 @@
 //! A very large number of sessions in one thread, which all reconnect when their server fails; and
 //! clients that never read.
 
-use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -9,18 +8,20 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use mio::net::TcpStream as MioStream;
-use mio::{Events, Interest, Poll, Token};
-use node_client::frames::{Ticket, take_frame};
+use mio::{Events, Poll, Token};
+use node_client::frames::Ticket;
 use node_core::proto::data::Acl;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::client::{
     Client, ConnectError, Request, Session, code, connect_frame, flags, granted_session, ping_frame,
 };
+use crate::connection::Connection;
 use crate::report::millis;
 use crate::servers::wait_for;
+use crate::stream::Stream;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Interval between two pings of a session.
@@ -31,6 +32,8 @@ const HELLO: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_millis(100);
 /// Interval between two searches for sessions that have something due.
 const SCAN: Duration = Duration::from_millis(50);
+/// Room for the reply to a handshake or a ping.
+const READ_SIZE: usize = 64;
 /// Open files that this process needs besides the sessions.
 const OTHER_FILES: u64 = 200;
 /// Part of the sessions that must be connected, as numerator and denominator. A few are always
@@ -170,9 +173,8 @@ struct Guest {
     /// Index of the member that was tried last.
     next: usize,
     state: State,
-    stream: Option<MioStream>,
+    connection: Connection,
     session: Option<Session>,
-    input: BytesMut,
 }
 
 impl Guest {
@@ -180,30 +182,9 @@ impl Guest {
         Self {
             next: number,
             state: State::Waiting(Instant::now()),
-            stream: None,
+            connection: Connection::new(READ_SIZE),
             session: None,
-            input: BytesMut::new(),
         }
-    }
-
-    /// Reads the available input. Fails if the connection has ended.
-    fn fill(&mut self) -> std::io::Result<()> {
-        let mut buffer = [0; 4096];
-        let Some(stream) = &mut self.stream else {
-            return Ok(());
-        };
-        loop {
-            match stream.read(&mut buffer) {
-                Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-                Ok(n) => self.input.extend_from_slice(&buffer[..n]),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
-                Err(error) => return Err(error),
-            }
-        }
-    }
-
-    fn frame(&mut self) -> Option<Bytes> {
-        take_frame(&mut self.input, usize::MAX).expect("no frame exceeds this limit")
     }
 }
 
@@ -241,27 +222,19 @@ impl Crowd {
             State::Waiting(from) if from <= now => {
                 guest.next = (guest.next + 1) % self.addresses.len();
                 guest.state = State::Connecting(now);
-                guest.input.clear();
                 let address = self.addresses[guest.next];
-                let Ok(mut stream) = MioStream::connect(address) else {
+                let Ok(stream) = MioStream::connect(address).map(Stream::plain) else {
                     guest.state = State::Waiting(now + RETRY);
                     return Ok(());
                 };
-                let interest = Interest::READABLE | Interest::WRITABLE;
-                let registry = self.poll.registry();
-                registry.register(&mut stream, Token(number), interest)?;
-                guest.stream = Some(stream);
+                guest.connection.open(&self.poll, Token(number), stream)?;
             }
             State::Connecting(since) | State::Hello(since) if now - since > HELLO => {
                 self.lose(number)
             }
             State::Open(due) if due <= now => {
                 guest.state = State::Open(now + PING);
-                let sent = guest
-                    .stream
-                    .as_mut()
-                    .map(|stream| stream.write_all(&ping_frame()));
-                if !matches!(sent, Some(Ok(()))) {
+                if guest.connection.send(&ping_frame()).is_err() {
                     self.lose(number);
                 }
             }
@@ -276,7 +249,7 @@ impl Crowd {
             self.counts.connected.fetch_sub(1, Ordering::Relaxed);
             self.counts.lost.fetch_add(1, Ordering::Relaxed);
         }
-        guest.stream = None;
+        guest.connection.close();
         guest.state = State::Waiting(Instant::now() + RETRY);
     }
 
@@ -285,15 +258,15 @@ impl Crowd {
         if writable && matches!(guest.state, State::Connecting(_)) {
             guest.state = State::Hello(Instant::now());
             let frame = connect_frame(guest.session.as_ref(), SESSION_TIMEOUT);
-            let sent = guest.stream.as_mut().map(|stream| stream.write_all(&frame));
-            if !matches!(sent, Some(Ok(()))) {
+            if guest.connection.send(&frame).is_err() {
                 return self.lose(number);
             }
         }
-        let filled = guest.fill();
-        while let Some(frame) = guest.frame() {
+        let read = guest.connection.read_all();
+        while let Some(frame) = guest.connection.next_frame() {
             if matches!(guest.state, State::Hello(_)) {
-                match granted_session(Ticket::granted(frame), guest.session.as_ref()) {
+                let answer = Ticket::granted(Bytes::copy_from_slice(frame));
+                match granted_session(answer, guest.session.as_ref()) {
                     Ok((session, _)) => {
                         guest.session = Some(session);
                         guest.state = State::Open(Instant::now() + PING);
@@ -308,7 +281,7 @@ impl Crowd {
                 }
             }
         }
-        if filled.is_err() {
+        if read.is_err() {
             self.lose(number);
         }
     }

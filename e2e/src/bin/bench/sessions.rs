@@ -2,7 +2,7 @@
 //! node and a watch on it. They ping, time out and reconnect by the rules of Apache's Java client.
 //! The parent asks in lines on standard input, and gets [`Counts`] for each.
 
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::mpsc::{self, TryRecvError};
 use std::time::{Duration, Instant};
@@ -10,16 +10,18 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 use bytes::{Bytes, BytesMut};
 use mio::net::TcpStream;
-use mio::{Events, Interest, Poll, Token};
-use node_client::frames::{SET_WATCHES_XID, Ticket, split_reply, take_frame};
+use mio::{Events, Poll, Token};
+use node_client::frames::{SET_WATCHES_XID, Ticket, split_reply};
 use node_core::proto::client::{PING_XID, Request as Op, SetWatches};
 use node_core::proto::data::Acl;
 use node_core::zxid::Zxid;
 use serde::{Deserialize, Serialize};
 
 use e2e::client::{Request, code, flags, ping_frame};
+use e2e::connection::Connection;
 use e2e::faults::storm::room_for;
 use e2e::mix::DATA;
+use e2e::stream::Stream;
 
 use crate::args::Args;
 
@@ -119,8 +121,7 @@ struct Session {
     number: usize,
     /// The members in this session's own order. The first was tried last.
     members: Vec<SocketAddr>,
-    socket: Option<TcpStream>,
-    input: BytesMut,
+    connection: Connection,
     ticket: Ticket,
     seen: Zxid,
     xid: i32,
@@ -142,8 +143,7 @@ impl Session {
             has_node: false,
             number,
             members,
-            socket: None,
-            input: BytesMut::new(),
+            connection: Connection::new(READ_SIZE),
             ticket: Ticket::NEW,
             seen: Zxid::ZERO,
             xid: 0,
@@ -169,11 +169,7 @@ impl Session {
         self.members.rotate_left(1);
         self.enter(State::Connecting, TIMEOUT / self.members.len() as u32);
         match TcpStream::connect(self.members[0]) {
-            Ok(mut socket) => {
-                let interest = Interest::READABLE | Interest::WRITABLE;
-                poll.registry().register(&mut socket, token, interest)?;
-                self.socket = Some(socket);
-            }
+            Ok(socket) => self.connection.open(poll, token, Stream::plain(socket))?,
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => self.lose(),
             Err(error) => bail!("this machine cannot open another connection: {error}"),
         }
@@ -186,22 +182,15 @@ impl Session {
             self.send(&self.ticket.handshake(self.seen, TIMEOUT));
             return Ok(());
         }
-        let (mut buffer, mut has_ended) = ([0; 512], false);
-        while !has_ended && let Some(socket) = &mut self.socket {
-            match socket.read(&mut buffer) {
-                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                Ok(0) | Err(_) => has_ended = true,
-                Ok(count) => self.input.extend_from_slice(&buffer[..count]),
-            }
-        }
-        while let Some(frame) = take_frame(&mut self.input, usize::MAX)? {
+        let read = self.connection.read_all();
+        while let Some(frame) = self.connection.next_frame().map(Bytes::copy_from_slice) {
             match self.state {
                 State::Greeting => self.on_greeting(frame)?,
                 State::Reading | State::Served => self.on_reply(frame)?,
                 State::Away | State::Connecting | State::Expired => {}
             }
         }
-        if has_ended && self.socket.is_some() {
+        if read.is_err() && !matches!(self.state, State::Away | State::Expired) {
             self.lose();
         }
         Ok(())
@@ -258,23 +247,21 @@ impl Session {
         Ok(())
     }
 
-    /// A connection that cannot take these few bytes is as good as broken.
     fn send(&mut self, bytes: &[u8]) {
-        let socket = self.socket.as_mut();
-        if socket.is_none_or(|socket| socket.write_all(bytes).is_err()) {
+        if self.connection.send(bytes).is_err() {
             self.lose();
         }
     }
 
     fn lose(&mut self) {
         self.lost += usize::from(matches!(self.state, State::Reading | State::Served));
-        self.socket = None;
-        self.input.clear();
+        self.connection.close();
         self.enter(State::Away, LONGEST_PAUSE.mul_f64(fastrand::f64()));
     }
 
     fn expire(&mut self) {
-        (self.state, self.socket) = (State::Expired, None);
+        self.connection.close();
+        self.state = State::Expired;
     }
 
     fn enter(&mut self, state: State, due_in: Duration) {
@@ -286,6 +273,8 @@ impl Session {
     }
 }
 
+/// Room for the replies to a create and a read, which come together.
+const READ_SIZE: usize = 256;
 /// New sessions come in an orderly way. Those that reconnect do not.
 const BEGINNING_AT_ONCE: usize = 100;
 /// Before each attempt to reconnect, a session pauses for a random part of this time.

@@ -3,14 +3,18 @@
 
 use std::sync::Arc;
 
-use operator::membership::{Membership, ServerId};
+use operator::backend::BackendError;
+use operator::kubernetes::objects::names;
+use operator::membership::{Membership, Role, ServerId};
+use operator::plan::Step;
+use operator::reconfigure::ReconfigError::NoQuorum;
 use serde_json::{Value, json};
 
-use super::api_model::{Crash, Random, Server, Trouble, World};
+use super::api_model::{Crash, Key, Random, Server, Trouble, World};
 use super::manifest::Specs;
 use super::model::run;
 use super::process::Watch;
-use super::scenarios::{delete_ensemble, spec};
+use super::scenarios::{delete_ensemble, kill, spec};
 use super::sim::{Counts, Sim};
 use super::tally::{Tally, in_parallel};
 
@@ -18,8 +22,12 @@ use super::tally::{Tally, in_parallel};
 #[derive(Clone, Copy)]
 pub enum Fault {
     PodDeleted,
+    /// A server dies, and its pod stays.
+    ServerKilled,
     Silence,
     ClaimDeleted,
+    /// A claim and its pod are deleted together, so the data goes at once.
+    VolumeLost,
     Damage,
     /// Some of the operator's requests fail.
     Requests,
@@ -69,10 +77,69 @@ async fn tell(sim: &mut Sim, mut now: Value, random: &mut Random) -> Result<(), 
         }
         for _ in 0..random.below(PASSES_BETWEEN_MAX) {
             disturb(sim, random, &ALL_FAULTS);
-            sim.step().await?;
+            checked_step(sim).await?;
         }
     }
-    end(sim, now).await
+    end(sim, now).await?;
+    check_damaged_are_retired(&sim.world.lock())
+}
+
+/// Runs one pass, and checks its step against the true state before it. `api_model::safety` sees
+/// only requests, which do not say why a member goes.
+async fn checked_step(sim: &mut Sim) -> Result<(), String> {
+    let (committed, running, serving) = {
+        let world = sim.world.lock();
+        let all = world.ensemble.servers.values().map(|it| ServerId(it.id));
+        let running = Vec::from_iter(all.filter(|id| world.server(*id).is_some()));
+        let serving = Vec::from_iter(world.voters().into_iter().filter(|id| world.serves(*id)));
+        let committed = world.ensemble.committed.clone().unwrap_or_default();
+        (committed, running, serving)
+    };
+    sim.step().await?;
+    let Some(last) = &sim.last else { return Ok(()) };
+    let (Some(step), Some(done)) = (&last.plan.next, &last.done) else {
+        return Ok(());
+    };
+    let is_suspended = last.cluster.as_ref().is_some_and(|it| it.suspended);
+    let is_listed = |id: &ServerId| committed.role(*id).is_some();
+    let votes = |id: &ServerId| committed.role(*id) == Some(Role::Voter);
+    let runs = |id: &ServerId| running.contains(id);
+    let is_needed = |id: ServerId| {
+        let others = serving.iter().filter(|other| **other != id).count();
+        votes(&id) && 2 * others < committed.voters().count()
+    };
+    let why = match (step, done) {
+        // An observer may be removed while the voters catch up with a new leader. That is rejected
+        // and does no harm.
+        (Step::Remove { ids, .. }, Err(_)) if !ids.iter().any(votes) => return Ok(()),
+        (Step::Promote { .. } | Step::Remove { .. }, Err(BackendError::Reconfig(NoQuorum))) => {
+            "no quorum of the new voters follows the leader"
+        }
+        (_, Err(_)) => return Ok(()),
+        (Step::Bootstrap { .. }, _) if !committed.servers.is_empty() => "the ensemble exists",
+        (Step::Stop { .. }, _) if is_suspended => return Ok(()),
+        (Step::Stop { ids }, _) if ids.iter().any(|id| is_listed(id) && runs(id)) => {
+            "it has not left"
+        }
+        (Step::Retire { ids, .. }, _) if ids.iter().any(is_listed) => "it has not left",
+        (Step::Retire { ids, .. }, _) if ids.iter().any(runs) => "it still runs",
+        (Step::Replace { id, .. }, _) if is_needed(*id) => "too few other voters serve",
+        _ => return Ok(()),
+    };
+    Err(format!("{step}: {why}"))
+}
+
+/// Checks that no member can come back with damaged data.
+fn check_damaged_are_retired(world: &World) -> Result<(), String> {
+    for (key, claim) in world.store.all("persistentvolumeclaims") {
+        let metadata = &claim["metadata"];
+        let volume = world.volumes.get(metadata["uid"].as_str().unwrap());
+        if volume.is_some_and(|it| it.damaged) && metadata["annotations"][names::RETIRED].is_null()
+        {
+            return Err(format!("{} is damaged, and not retired", key.name));
+        }
+    }
+    Ok(())
 }
 
 /// Lets the ensemble settle, and expects it to send nothing more.
@@ -130,19 +197,17 @@ pub fn disturb(sim: &mut Sim, random: &mut Random, faults: &[Fault]) {
     };
     match faults[random.below(faults.len())] {
         Fault::PodDeleted if world.spares(id) || !world.is_doomed(id) => {
-            world.note(format!("somebody deletes pod {id}"));
-            let _ = world.store.delete(&World::pod_key(id), &Default::default());
+            delete(&mut world, [World::pod_key(id)]);
         }
+        Fault::ServerKilled if world.spares(id) || !world.is_doomed(id) => kill(&mut world, id),
         Fault::Silence => {
             let ticks = 1 + random.below(10) as u32;
             world.note(format!("member {id} falls silent for {ticks}"));
             each_of(&mut world, id, |server| server.silent = ticks);
         }
-        Fault::ClaimDeleted if world.spares(id) => {
-            world.note(format!("somebody deletes the claim of member {id}"));
-            let _ = world
-                .store
-                .delete(&World::claim_key(id), &Default::default());
+        Fault::ClaimDeleted if world.spares(id) => delete(&mut world, [World::claim_key(id)]),
+        Fault::VolumeLost if world.spares(id) => {
+            delete(&mut world, [World::claim_key(id), World::pod_key(id)]);
         }
         Fault::Damage if world.spares(id) => {
             world.note(format!("the volume of member {id} is damaged"));
@@ -187,6 +252,14 @@ pub fn disturb(sim: &mut Sim, random: &mut Random, faults: &[Fault]) {
         }
         // Members that the ensemble cannot spare now are left alone.
         _ => {}
+    }
+}
+
+fn delete<const N: usize>(world: &mut World, keys: [Key; N]) {
+    for key in keys {
+        world.note(format!("somebody deletes {}", key.name));
+        // It may be gone already.
+        let _ = world.store.delete(&key, &Default::default());
     }
 }
 
@@ -263,10 +336,12 @@ fn random_changes_and_faults_end_as_the_last_spec_says() {
     in_parallel("random changes", &seeds, |seed| run(story(*seed))).finish();
 }
 
-const ALL_FAULTS: [Fault; 11] = [
+const ALL_FAULTS: [Fault; 13] = [
     Fault::PodDeleted,
+    Fault::ServerKilled,
     Fault::Silence,
     Fault::ClaimDeleted,
+    Fault::VolumeLost,
     Fault::Damage,
     Fault::Requests,
     Fault::Node,

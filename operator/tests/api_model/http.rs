@@ -89,7 +89,10 @@ impl Life {
         if writes && !what.contains(" events/") {
             world.record();
         }
-        let fate = world.fate();
+        if let Some(sent) = &mut world.sent {
+            sent.push(what.to_owned());
+        }
+        let fate = world.fate(what);
         let suffix = match &fate {
             Fate::Answer => String::new(),
             Fate::Die { carried_out } => format!(" (dies; carried out: {carried_out})"),
@@ -141,7 +144,7 @@ impl Life {
 }
 
 impl World {
-    fn fate(&mut self) -> Fate {
+    fn fate(&mut self, what: &str) -> Fate {
         if let Some(Crash { after, carried_out }) = self.crash {
             if after == 0 {
                 self.crash = None;
@@ -152,12 +155,6 @@ impl World {
                 carried_out,
             });
         }
-        let Some(trouble) = &mut self.trouble else {
-            return Fate::Answer;
-        };
-        if !trouble.random.chance(trouble.percent) {
-            return Fate::Answer;
-        }
         let refusal = |code, reason, message: &str| {
             Fate::Refuse(Refusal {
                 code,
@@ -165,6 +162,20 @@ impl World {
                 message: message.into(),
             })
         };
+        if let Some((_, code)) = self.refuses.filter(|(words, _)| what.starts_with(words)) {
+            let reason = match code {
+                403 => "Forbidden",
+                404 => "NotFound",
+                _ => "Conflict",
+            };
+            return refusal(code, reason, &format!("refused with {code}"));
+        }
+        let Some(trouble) = &mut self.trouble else {
+            return Fate::Answer;
+        };
+        if !trouble.random.chance(trouble.percent) {
+            return Fate::Answer;
+        }
         match trouble.random.below(5) {
             0 => refusal(
                 409,

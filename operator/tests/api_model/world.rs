@@ -53,6 +53,8 @@ pub struct World {
     pub loses_packet: bool,
     pub crash: Option<Crash>,
     pub trouble: Option<Trouble>,
+    /// Requests that begin with these words are rejected with this code.
+    pub refuses: Option<(&'static str, u16)>,
     /// The largest pod that fits on a node.
     pub free_cpu_milli: u64,
     /// The roles whose new pods fit on no node.
@@ -83,6 +85,8 @@ pub struct World {
     pub writes: u64,
     /// Verbs and resources that were called.
     pub calls: BTreeSet<(String, String)>,
+    /// Each request, such as `patch pods/demo-1`, while they are recorded.
+    pub sent: Option<Vec<String>>,
     /// Snapshots of the world before each write and after the last one of a pass, while they are
     /// recorded.
     pub recorder: Option<Vec<Self>>,
@@ -165,6 +169,7 @@ impl World {
             loses_packet: false,
             crash: None,
             trouble: None,
+            refuses: None,
             free_cpu_milli: 8_000,
             no_room_for: BTreeSet::new(),
             has_used_volume: false,
@@ -181,6 +186,7 @@ impl World {
             request_bytes: 0,
             writes: 0,
             calls: BTreeSet::new(),
+            sent: None,
             recorder: None,
             violations: Vec::new(),
             trace: VecDeque::new(),

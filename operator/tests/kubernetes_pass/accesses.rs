@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use k8s_openapi::jiff::Timestamp;
 use node::serve::{Call, serve_on};
 use node::storage::files::RealFiles;
 use node_client::{Builder, Client, CreateMode, Endpoint};
@@ -23,8 +22,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 
-use super::api::{Api, ENSEMBLE};
-use super::{Silent, begin, one_pass, plain};
+use super::{Api, ENSEMBLE, Silent, begin, now, one_pass, plain};
 
 const ACCESS: &str = "shop/zookeeperaccesses/cart";
 const SECRET: &str = "shop/secrets/cart-zookeeper";
@@ -59,7 +57,9 @@ async fn the_secret_is_enough_to_connect_and_the_next_pass_writes_nothing() {
     scene.pass().await;
     let requests = scene.api.take_requests();
     assert!(
-        requests.iter().all(|it| it.starts_with("GET")),
+        requests
+            .iter()
+            .all(|it| it.starts_with("get") || it.starts_with("list")),
         "{requests:?}"
     );
     assert_eq!(scene.zk.get(GRANT).await.unwrap().1.version, 0);
@@ -116,7 +116,7 @@ async fn an_application_that_has_made_its_own_subtree_in_a_new_ensemble_gets_its
     ] {
         scene.api.lose(ENSEMBLE);
         assert_eq!(scene.pass().await, "NoEnsemble");
-        scene.api.put(ENSEMBLE, ensemble.clone());
+        scene.api.restore(ENSEMBLE, ensemble.clone());
         scene.api.edit(ENSEMBLE, |it| {
             it["metadata"]["generation"] = json!(generation)
         });
@@ -195,7 +195,7 @@ async fn a_deleted_access_is_locked_out_and_its_data_goes_only_if_it_says_so() {
     scene.api.lose(ACCESS);
     scene.pass_with(json!([])).await;
     assert_eq!(scene.node(GRANT).await.unwrap(), "/shop/cart");
-    scene.api.put(ACCESS, access);
+    scene.api.restore(ACCESS, access);
     assert_eq!(scene.pass().await, "Granted");
     assert!(scene.node("/shop/cart/a/b/c").await.is_some());
 
@@ -305,7 +305,6 @@ impl Scene {
         });
         let access = json!({
             "apiVersion": "zookeeper.ensemble.dev/v1alpha1", "kind": "ZooKeeperAccess",
-            "metadata": {"name": "cart", "namespace": "shop", "uid": "a-1"},
             "spec": {"ensemble": {"name": "demo", "namespace": "ns"}, "quota": {"nodes": 99, "bytes": "1Ki"}},
         });
         api.put(ACCESS, access);
@@ -342,8 +341,7 @@ impl Scene {
             namespace: "ns".into(),
             name: "demo".into(),
         };
-        let now = Timestamp::from_second(1_000_000).unwrap();
-        Box::pin(pass(&self.ctx, &key, self.api.view().seen, &cached, now)).await;
+        Box::pin(pass(&self.ctx, &key, self.api.view().seen, &cached, now())).await;
     }
 
     async fn change(&self, field: &str, value: Value) {

@@ -5,8 +5,7 @@ use operator::backend::Class;
 use operator::kubernetes::context::Memory;
 use serde_json::json;
 
-use super::api::{Api, ENSEMBLE};
-use super::{Silent, begin, one_pass, plain, step};
+use super::{Api, ENSEMBLE, Silent, begin, one_pass, plain, step};
 
 #[tokio::test]
 async fn a_cluster_without_cert_manager_is_told_so() {
@@ -15,7 +14,7 @@ async fn a_cluster_without_cert_manager_is_told_so() {
     api.edit(ENSEMBLE, |it| {
         it["spec"]["tls"] = json!({"issuerRef": {"name": "corporate"}})
     });
-    api.refuse("PATCH certificates/demo.tls-1", 404);
+    api.refuse("patch certificates/demo.tls-1", 404);
     step(&api, &ctx, &mut memory).await;
     let outcome = one_pass(&api, &ctx, &mut memory).await.unwrap();
     let error = outcome.done.unwrap().unwrap_err();
@@ -29,7 +28,7 @@ async fn a_cluster_without_cert_manager_is_told_so() {
 /// Takes steps until the only member has a pod, and returns its `zoo.cfg`.
 async fn started(api: &Api, ctx: &super::Context<Silent>) -> String {
     let mut memory = Memory::default();
-    while !api.take_requests().contains(&"POST pods".into()) {
+    while !api.was_sent("create pods") {
         step(api, ctx, &mut memory).await;
     }
     let config = api.object("configmaps/demo-1.zoo.cfg");

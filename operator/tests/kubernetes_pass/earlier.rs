@@ -5,8 +5,7 @@ use operator::kubernetes::context::{Context, Memory};
 use operator::wanted::cluster::Cluster;
 use serde_json::{Value, json};
 
-use super::api::{Api, ENSEMBLE};
-use super::{Silent, begin, one_pass};
+use super::{Api, ENSEMBLE, Silent, begin, one_pass};
 
 const CONFIG: &str = "configmaps/demo-1.zoo.cfg";
 
@@ -15,16 +14,15 @@ async fn of_first_release(mut spec: Value) -> (Api, Context<Silent>) {
     let (api, ctx) = begin();
     in_force(&api, &ctx).await.unwrap();
     spec["voters"]["replicas"] = json!(1);
+    api.edit(ENSEMBLE, |it| it["spec"] = spec);
     api.edit(ENSEMBLE, |it| {
-        it["spec"] = spec;
         let available = json!({
             "type": "Available", "status": "True", "reason": "Quorum", "message": "",
-            "observedGeneration": 1, "lastTransitionTime": "1970-01-01T00:00:00Z",
+            "observedGeneration": 2, "lastTransitionTime": "1970-01-01T00:00:00Z",
         });
         it["status"] = json!({"initial": {"voters": [1]}, "conditions": [available]});
     });
     let mut config = api.object(CONFIG);
-    config["metadata"]["name"] = json!("demo-1");
     config["data"]["zoo.cfg"] = json!("DigestAuthenticationProvider.superDigest=super:x\n");
     api.put("configmaps/demo-1", config);
     for gone in [CONFIG, "secrets/demo-servers", "pods/demo-1"] {
@@ -69,7 +67,7 @@ async fn what_was_accepted_is_repaired_and_can_be_edited_but_a_changed_value_is_
     for (spec, place) in refused() {
         let (api, ctx) = of_first_release(spec).await;
         assert!(in_force(&api, &ctx).await.is_some(), "{place}");
-        assert!(api.take_requests().contains(&"POST pods".into()), "{place}");
+        assert!(api.was_sent("create pods"), "{place}");
         api.edit(ENSEMBLE, |it| it["spec"]["config"]["snapCount"] = json!(77));
         assert_eq!(
             in_force(&api, &ctx).await.unwrap().voters.config["snapCount"],
@@ -86,12 +84,9 @@ async fn what_was_accepted_is_repaired_and_can_be_edited_but_a_changed_value_is_
 async fn an_edit_that_the_first_release_has_not_seen_gets_no_exception() {
     for (spec, place) in refused() {
         let (api, ctx) = of_first_release(spec).await;
-        api.edit(ENSEMBLE, |it| it["metadata"]["generation"] = json!(2));
+        api.edit(ENSEMBLE, |it| it["metadata"]["generation"] = json!(3));
         assert_eq!(in_force(&api, &ctx).await, None, "{place}");
-        assert!(
-            !api.take_requests().contains(&"POST pods".into()),
-            "{place}"
-        );
+        assert!(!api.was_sent("create pods"), "{place}");
     }
 }
 

@@ -11,8 +11,7 @@ use operator::observed::{Answer, State};
 use operator::reconfigure::{Change, ReconfigError};
 use serde_json::json;
 
-use super::api::ENSEMBLE;
-use super::{begin, one_pass};
+use super::{ENSEMBLE, begin, one_pass};
 
 #[tokio::test]
 async fn a_restart_that_fails_is_tried_again() {
@@ -21,9 +20,9 @@ async fn a_restart_that_fails_is_tried_again() {
     for _ in 0..3 {
         one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
     }
-    // The member looks for itself under a name that does not resolve. This API server deletes
-    // nothing.
+    // The member looks for itself under a name that does not resolve.
     ctx.settings.cluster_domain = "cluster.local".into();
+    api.refuse("delete pods/demo-1", 403);
     for _ in 0..2 {
         let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
         assert_eq!(outcome.plan.to_string(), "restart member 1");
@@ -80,8 +79,5 @@ async fn a_lone_voter_gets_its_right_name_before_another_one_starts() {
     let host = "demo-1.demo-headless.ns.svc.cluster.local";
     let right = format!("server.1={host}:2888:3888:participant");
     assert_eq!(ctx.members.0.lock().unwrap()[0].joining, [right]);
-    assert!(
-        !api.take_requests()
-            .contains(&"PATCH configmaps/demo-2.zoo.cfg".into())
-    );
+    assert!(!api.was_sent("patch configmaps/demo-2.zoo.cfg"));
 }

@@ -1,14 +1,12 @@
 //! The cache of ensembles lags behind the cache of claims, or the other way round.
 
-use k8s_openapi::jiff::Timestamp;
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::pass::pass;
 use operator::plan::Step;
 use serde_json::json;
 
-use super::api::{Api, ENSEMBLE};
 use super::host_names::Alone;
-use super::{Silent, begin, one_pass, step};
+use super::{Api, ENSEMBLE, Silent, begin, now, one_pass, step};
 
 /// An ensemble whose data is deleted with it, and whose status no longer changes.
 async fn owner_of_its_data() -> (Api, Context<Silent>, Memory) {
@@ -26,10 +24,6 @@ async fn owner_of_its_data() -> (Api, Context<Silent>, Memory) {
 
 fn is_owned(api: &Api) -> bool {
     !api.object(CLAIM)["metadata"]["ownerReferences"][0].is_null()
-}
-
-fn now() -> Timestamp {
-    Timestamp::from_second(1_000_000).unwrap()
 }
 
 #[tokio::test]
@@ -50,8 +44,7 @@ async fn data_that_is_to_be_retained_stays_so_though_the_cache_shows_the_spec_be
     let (api, ctx, mut memory) = owner_of_its_data().await;
     let cached = api.ensemble();
     api.edit(ENSEMBLE, |it| {
-        it["spec"]["storage"]["whenDeleted"] = json!("Retain");
-        it["metadata"]["generation"] = json!(2);
+        it["spec"]["storage"]["whenDeleted"] = json!("Retain")
     });
     // Another replica of the operator has applied the change.
     one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
@@ -65,8 +58,7 @@ async fn data_that_is_to_be_retained_stays_so_though_the_cache_shows_the_spec_be
 #[tokio::test]
 async fn a_new_ensemble_does_not_take_over_data_that_was_deleted_before_it() {
     let (api, ctx) = begin();
-    let mut again = api.object(ENSEMBLE);
-    again["metadata"]["uid"] = json!("u-2");
+    let again = api.object(ENSEMBLE);
     let mut memory = Memory::default();
     for _ in 0..2 {
         step(&api, &ctx, &mut memory).await;

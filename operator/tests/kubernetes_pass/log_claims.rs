@@ -3,9 +3,8 @@
 use operator::kubernetes::context::{Context, Memory};
 use serde_json::json;
 
-use super::api::ENSEMBLE;
 use super::host_names::Alone;
-use super::{begin, one_pass, step};
+use super::{ENSEMBLE, begin, one_pass, step};
 
 #[tokio::test]
 async fn a_lone_claim_of_a_voter_does_not_keep_observers_from_joining() {
@@ -36,8 +35,8 @@ async fn a_lone_claim_of_a_voter_does_not_keep_observers_from_joining() {
     let data = "persistentvolumeclaims/data-demo-2";
     for _ in 0..5 {
         one_pass(&api, &ctx, &mut memory).await.unwrap();
-        // This API server deletes nothing by itself.
-        if api.take_requests().contains(&format!("DELETE {data}")) {
+        // No controller removes the finalizer of a deleted claim.
+        if api.was_sent(&format!("delete {data}")) {
             api.lose(data);
         }
     }
@@ -61,7 +60,6 @@ async fn a_claim_with_data_is_not_taken_for_an_unfinished_pair() {
         one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
     }
     let mut claim = api.object("persistentvolumeclaims/data-demo-1");
-    claim["metadata"]["name"] = json!("data-demo-2");
     for (key, value) in [("ensemble", "saved"), ("role", "observer"), ("id", "2")] {
         claim["metadata"]["labels"][format!("zookeeper.ensemble.dev/{key}")] = json!(value);
     }
@@ -73,7 +71,7 @@ async fn a_claim_with_data_is_not_taken_for_an_unfinished_pair() {
         it["spec"]["voters"]["replicas"] = json!(3);
     });
     let outcome = one_pass(&api, &ctx, &mut Memory::default()).await;
-    assert!(!api.take_requests().contains(&format!("DELETE {data}")));
+    assert!(!api.was_sent(&format!("delete {data}")));
     let words = outcome.unwrap_err().to_string();
     assert!(words.contains("ensemble=demo; restore it"), "{words}");
 }

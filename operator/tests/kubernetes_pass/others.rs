@@ -3,8 +3,7 @@
 use operator::kubernetes::context::{Context, Memory};
 use serde_json::json;
 
-use super::api::Api;
-use super::{Silent, begin, one_pass};
+use super::{Api, Silent, begin, one_pass};
 
 #[tokio::test]
 async fn an_object_of_somebody_else_is_not_taken_over() {
@@ -19,10 +18,10 @@ async fn an_object_of_somebody_else_is_not_taken_over() {
     }
     let requests = api.take_requests();
     assert!(
-        requests.contains(&"PATCH services/demo-headless".into()),
+        requests.contains(&"patch services/demo-headless".into()),
         "its other objects are made: {requests:?}"
     );
-    assert!(!requests.contains(&"PATCH services/demo-client".into()));
+    assert!(!requests.contains(&"patch services/demo-client".into()));
     assert_eq!(
         api.status().plan.last_error.as_deref(),
         Some(
@@ -52,7 +51,7 @@ async fn a_secret_of_somebody_else_is_not_used() {
         words.starts_with("Secret demo-super does not belong to this ensemble"),
         "{words}"
     );
-    assert!(!api.take_requests().contains(&"POST pods".into()));
+    assert!(!api.was_sent("create pods"));
     // A Secret that an earlier ensemble of this name has left behind is used.
     let mut left = theirs;
     left["metadata"]["labels"] = json!({"zookeeper.ensemble.dev/ensemble": "demo"});
@@ -69,8 +68,8 @@ async fn a_config_map_with_the_name_of_a_member_stays_its_owners() {
     api.put("configmaps/demo-1", theirs("demo-1"));
     assert_eq!(trouble(&api, &ctx).await, None);
     let requests = api.take_requests();
-    assert!(requests.contains(&"POST pods".into()), "{requests:?}");
-    assert!(!requests.contains(&"PATCH configmaps/demo-1".into()));
+    assert!(requests.contains(&"create pods".into()), "{requests:?}");
+    assert!(!requests.contains(&"patch configmaps/demo-1".into()));
 
     let (api, ctx) = begin();
     api.put("configmaps/demo-1.zoo.cfg", theirs("demo-1.zoo.cfg"));
@@ -79,8 +78,5 @@ async fn a_config_map_with_the_name_of_a_member_stays_its_owners() {
         words.starts_with("ConfigMap demo-1.zoo.cfg does not belong"),
         "{words}"
     );
-    assert!(
-        !api.take_requests()
-            .contains(&"PATCH configmaps/demo-1.zoo.cfg".into())
-    );
+    assert!(!api.was_sent("patch configmaps/demo-1.zoo.cfg"));
 }

@@ -15,8 +15,7 @@ use operator::plan::Step;
 use operator::reconfigure::{Change, NO_AUTH, ReconfigError};
 use serde_json::json;
 
-use super::api::{Api, ENSEMBLE};
-use super::{begin, one_pass, step};
+use super::{Api, ENSEMBLE, begin, one_pass, step};
 
 /// Three healthy voters that know another password. Their membership also has observer 4.
 pub(super) struct Denying;
@@ -65,12 +64,10 @@ async fn rejected() -> (Api, Context<Denying>, Memory, Option<Step>) {
     for id in 1..=3 {
         api.edit(&format!("pods/demo-{id}"), |it| {
             let ready = json!([{"type": "Ready", "status": "True"}]);
-            it["metadata"]["uid"] = json!(format!("pod-{id}"));
             it["status"] = json!({"podIP": format!("10.0.0.{id}"), "conditions": ready});
         });
     }
     // The volume of observer 4 cannot be attached, so it is scaled away.
-    api.edit("pods/demo-4", |it| it["metadata"]["uid"] = json!("first"));
     api.edit(ENSEMBLE, |it| {
         it["spec"]["observers"]["replicas"] = json!(0)
     });
@@ -204,7 +201,6 @@ async fn single_with_observer() -> (Api, Context<Single>, Memory) {
     step(&api, &ctx, &mut memory).await;
     api.edit("pods/demo-1", |it| {
         let ready = json!([{"type": "Ready", "status": "True"}]);
-        it["metadata"]["uid"] = json!("pod-1");
         it["status"] = json!({"podIP": "10.0.0.1", "conditions": ready});
     });
     api.edit("pods/demo-2", |it| {

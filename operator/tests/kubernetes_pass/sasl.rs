@@ -13,8 +13,7 @@ use operator::wanted::working::Working;
 use serde_json::{Value, json};
 
 use super::accesses::{Server, start, text};
-use super::api::{Api, ENSEMBLE};
-use super::{begin, one_pass, step};
+use super::{Api, ENSEMBLE, begin, one_pass, step};
 
 const CONFIG: &str = "configmaps/demo-1.zoo.cfg";
 
@@ -88,7 +87,7 @@ async fn new_passwords_reach_the_files_of_running_members() {
     let session_secret = text(&api, "secrets/demo-servers", "sessionSecret");
     let requests = later().await;
     assert!(
-        requests.contains(&"PATCH pods/demo-1".into()),
+        requests.contains(&"patch pods/demo-1".into()),
         "{requests:?}"
     );
     let users = || text(&api, "secrets/demo.sasl-digest", "jaas.conf");
@@ -111,7 +110,9 @@ async fn new_passwords_reach_the_files_of_running_members() {
     give(&api, sasl(), &[]);
     for _ in 0..2 {
         later().await;
-        assert_eq!(api.events("PasswordsOutdated"), 1);
+        let mut events = api.all::<Value>("events");
+        events.retain(|it| it["reason"] == "PasswordsOutdated");
+        assert_eq!(events.len(), 1);
     }
     assert!(users().contains("second"));
 }

@@ -4,10 +4,9 @@ use k8s_openapi::jiff::Timestamp;
 use operator::kubernetes::context::Memory;
 use operator::kubernetes::show::show;
 use operator::monitor::Monitor;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::api::ENSEMBLE;
-use super::{begin, one_pass, step};
+use super::{ENSEMBLE, begin, one_pass, step};
 
 #[tokio::test]
 async fn an_ensemble_of_a_newer_definition_is_kept_and_its_status_loses_nothing() {
@@ -21,7 +20,7 @@ async fn an_ensemble_of_a_newer_definition_is_kept_and_its_status_loses_nothing(
     for _ in 0..2 {
         step(&api, &ctx, &mut memory).await;
     }
-    assert!(api.take_requests().contains(&"POST pods".into()));
+    assert!(api.was_sent("create pods"));
     let status = &api.object(ENSEMBLE)["status"];
     assert_eq!(status["lastBackup"], "today");
     assert_eq!(status["leaderChanges"]["drains"], 7);
@@ -37,7 +36,7 @@ async fn a_value_that_no_key_takes_is_refused_with_words_and_the_spec_before_sta
         wrong["spec"]["config"] = json!({"tickTime": [2000]})
     });
     step(&api, &ctx, &mut memory).await;
-    assert!(api.take_requests().contains(&"POST pods".into()));
+    assert!(api.was_sent("create pods"));
     let status = serde_json::to_string(&api.status()).unwrap();
     let words = "spec.config.tickTime: is [2000]; expected a string, a number, true or false";
     assert!(status.contains(words), "{status}");
@@ -49,16 +48,13 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
     for _ in 0..2 {
         one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
     }
-    let edit = |change: &dyn Fn(&mut Value)| {
-        let mut object = serde_json::to_value(&*api.ensemble()).unwrap();
-        change(&mut object);
-        api.put(ENSEMBLE, object);
-    };
-    edit(&|object| object["spec"]["config"] = json!({"tickTme": 2000}));
+    api.edit(ENSEMBLE, |object| {
+        object["spec"]["config"] = json!({"tickTme": 2000})
+    });
     api.lose("pods/demo-1");
     api.take_requests();
     let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
-    assert!(api.take_requests().contains(&"POST pods".into()));
+    assert!(api.was_sent("create pods"));
     let status = api.status();
     let ready = status.conditions.iter().find(|it| it.type_ == "Ready");
     let ready = ready.unwrap();
@@ -83,7 +79,7 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
     let stalled = r#"{condition="Stalled",ensemble="demo",namespace="ns",reason="InvalidSpec",status="true"} 1"#;
     assert!(text.contains(stalled), "{text}");
     // A later release may reject what was valid. That must not affect running ensembles.
-    edit(&|object| {
+    api.edit(ENSEMBLE, |object| {
         let kept = &mut object["status"]["acceptedSpec"];
         let text = kept.as_str().unwrap();
         assert!(text.contains(r#""config":{}"#), "{text}");
@@ -91,7 +87,9 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
     });
     one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
     // An unreadable spec is reported, not guessed.
-    edit(&|object| object["status"]["acceptedSpec"] = json!("{}"));
+    api.edit(ENSEMBLE, |object| {
+        object["status"]["acceptedSpec"] = json!("{}")
+    });
     let error = one_pass(&api, &ctx, &mut Memory::default())
         .await
         .unwrap_err();
@@ -118,10 +116,7 @@ async fn overrides_reach_beyond_the_pod_only_if_the_operator_allows_it() {
             // The requests and the status tell how it ended.
             drop(one_pass(&api, &ctx, &mut Memory::default()).await);
         }
-        assert_eq!(
-            api.take_requests().contains(&"POST pods".into()),
-            is_allowed
-        );
+        assert_eq!(api.was_sent("create pods"), is_allowed);
         let status = serde_json::to_string(&api.status()).unwrap();
         assert_eq!(status.contains("InvalidSpec"), !is_allowed, "{status}");
     }

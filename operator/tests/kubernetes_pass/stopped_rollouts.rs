@@ -12,9 +12,8 @@ use operator::plan::Step;
 use operator::reconfigure::{Change, ReconfigError};
 use serde_json::{Value, json};
 
-use super::api::{Api, ENSEMBLE};
 use super::passwords::Denying;
-use super::{begin, one_pass, step};
+use super::{Api, ENSEMBLE, begin, one_pass, step};
 
 /// Members that do not reach each other.
 struct Looking;

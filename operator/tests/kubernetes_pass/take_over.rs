@@ -5,8 +5,7 @@ use operator::kubernetes::context::Memory;
 use serde_json::json;
 
 use super::accesses::start;
-use super::api::ENSEMBLE;
-use super::{begin, one_pass};
+use super::{ENSEMBLE, begin, one_pass};
 
 #[tokio::test]
 async fn an_ensemble_with_its_own_data_does_not_count_as_finished_beside_old_servers() {
@@ -36,7 +35,7 @@ async fn placeholders_stay_as_long_as_their_stateful_set() {
         json!({"metadata": {"name": "my-zk-0"}, "spec": spec}),
     );
     api.put("statefulsets/my-zk", json!({"metadata": {"name": "my-zk"}}));
-    let was_deleted = || api.take_requests().contains(&"DELETE pods/my-zk-0".into());
+    let was_deleted = || api.was_sent("delete pods/my-zk-0");
     let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
     assert!(outcome.shared.is_none() && !was_deleted(), "{outcome:?}");
 

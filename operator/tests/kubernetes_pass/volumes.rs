@@ -7,8 +7,7 @@ use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::pass::pass;
 use serde_json::json;
 
-use super::api::{Api, ENSEMBLE};
-use super::{Silent, begin, step};
+use super::{Api, ENSEMBLE, Silent, begin, step};
 
 /// An ensemble whose pod has just found no node. The node of its volume is gone.
 async fn without_a_node() -> (Api, Context<Silent>, Memory) {
@@ -56,7 +55,7 @@ async fn is_lost(api: &Api, ctx: &Context<Silent>, memory: &mut Memory, minute: 
 #[tokio::test]
 async fn a_volume_that_could_not_be_read_is_read_again() {
     let (api, ctx, mut memory) = without_a_node().await;
-    api.refuse(&format!("GET {VOLUME}"), 403);
+    api.refuse("get persistentvolumes/pv-1", 403);
     assert!(!is_lost(&api, &ctx, &mut memory, 2).await);
     api.refuse("nothing", 403);
     assert!(is_lost(&api, &ctx, &mut memory, 10).await);
@@ -71,4 +70,4 @@ async fn a_volume_that_was_moved_to_another_node_is_no_longer_lost() {
     assert!(!is_lost(&api, &ctx, &mut memory, 10).await);
 }
 
-const VOLUME: &str = "/api/v1/persistentvolumes/pv-1";
+const VOLUME: &str = "/persistentvolumes/pv-1";

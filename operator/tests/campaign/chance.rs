@@ -332,7 +332,7 @@ pub fn seeds(cases: u64) -> Vec<u64> {
 
 #[test]
 fn random_changes_and_faults_end_as_the_last_spec_says() {
-    let seeds = seeds(depth::pick(2, 36));
+    let seeds = seeds(depth::pick(1, 36));
     in_parallel("random changes", &seeds, |seed| run(story(*seed))).finish();
 }
 

@@ -270,11 +270,10 @@ impl State {
         let content = self.files.entry(file).or_default();
         let fails = |part: &String| path.to_string_lossy().contains(part.as_str());
         if self.faults.sync_fails.take_if(|part| fails(part)).is_some() {
-            content.waiting.clear();
+            content.fail_to_flush();
             return Err(error(rustix::io::Errno::IO));
         }
-        content.waiting.clear();
-        content.lasting.clone_from(&content.seen);
+        content.flush();
         Ok(())
     }
 }

@@ -34,6 +34,8 @@ pub(super) struct Content {
     pub(super) seen: Vec<u8>,
     pub(super) lasting: Vec<u8>,
     pub(super) waiting: Vec<Write>,
+    /// True if a failed flush has dropped writes from `waiting`.
+    has_dropped: bool,
 }
 
 /// A change of a file's content.
@@ -95,6 +97,24 @@ impl Write {
 }
 
 impl Content {
+    /// Makes all that is seen last. It repeats the writes, because a copy of a long log at each
+    /// flush would take most of a test's time.
+    pub(super) fn flush(&mut self) {
+        let waiting = std::mem::take(&mut self.waiting);
+        if std::mem::take(&mut self.has_dropped) {
+            return self.lasting.clone_from(&self.seen);
+        }
+        for write in waiting {
+            write.apply(&mut self.lasting);
+        }
+    }
+
+    /// The waiting writes stay visible, but a crash loses them.
+    pub(super) fn fail_to_flush(&mut self) {
+        self.waiting.clear();
+        self.has_dropped = true;
+    }
+
     /// Applies a crash. Each sector is then as it was after some of the writes to it, and the
     /// length as it was after some of its changes.
     pub(super) fn settle(&mut self, keep: Keep, dice: &mut Dice) {

@@ -35,6 +35,8 @@ def main() -> bool:
     options = command_line()
     if options.resume and not options.parts:
         options.parts, commit = restore_last_run()
+        if commit and not options.at and commit != commit_of("HEAD"):
+            print(f"The last run checked {commit[:8]}, and so does this one. To check your later commits, use --resume --at HEAD.", flush=True)
         options.at = options.at or commit
     if options.at:
         sys.exit(call_at(commit_of(options.at), options))
@@ -95,8 +97,14 @@ def call_at(commit: str, options: argparse.Namespace) -> int:
 
 def call_in(folder: Path, commit: str, arguments: list[str]) -> int:
     check_out(commit, folder)
+    if not (folder / ".ci/check").is_file():
+        raise UsageError(f"the commit {commit[:8]} has no .ci/check; name a later one")
     # The caller's target folder would put programs of the work tree under the running parts.
     variables = os.environ | {"ZK_E2E_CACHE": str(CACHE), "CARGO_TARGET_DIR": str(folder / "target")}
+    # These paths begin at the work tree, and not at the checkout.
+    for name in ("ZK_PROGRAMS", "ZK_RELEASE", "ZK_E2E_TOOLS", "KUBECONFIG"):
+        if variables.get(name):
+            variables[name] = ":".join(str(ROOT / path) for path in variables[name].split(":") if path)
     # In a session of its own, it gets each interruption once, from here, and so has the time to remove its cluster.
     with subprocess.Popen([folder / ".ci/check", *arguments], env=variables, start_new_session=True) as process:
         try:

@@ -4,6 +4,7 @@ They follow from Cargo's manifests and the part's own commands, so there is no l
 """
 
 import json
+import os
 import re
 import shlex
 import subprocess
@@ -17,6 +18,8 @@ from .repository import ROOT, UsageError, files
 
 # Unit tests stand at the end of their file. If a line in them is not indented, they count like the rest of it.
 UNIT_TESTS = re.compile(rb"\n#\[cfg\(test\)\]\nmod tests \{\n(?:(?: .*)?\n)*\}\n\Z")
+# The beginning of the path of a file that the compiler reads. `concat!` may add the rest.
+INCLUDE = re.compile(rb'include_(?:str|bytes)!\(\s*(?:concat!\(\s*)?"([^"]+)"')
 Package = dict[str, Any]
 
 
@@ -68,7 +71,14 @@ def test_contents(package: Package, name: str, selections: list[Selection]) -> d
     unused |= {it for it in top.iterdir() if it not in folders and it.name.isidentifier() and it.name not in words}
     data = {file for file in files([str(top)]) if unused.isdisjoint(file.parents)} - {it.file for it in everything}
     code = {it.file: "".join(it.content(selection) for selection in selections).encode() for it in modules}
-    return {file: file.read_bytes() for file in data} | code
+    return {file: file.read_bytes() for file in data} | with_included(code)
+
+
+def with_included(contents: dict[Path, bytes]) -> dict[Path, bytes]:
+    """Adds the files that these compile in, wherever they lie. The operator has the runbooks, for example."""
+    starts = {file.parent / os.fsdecode(it) for file, code in contents.items() if file.suffix == ".rs" for it in INCLUDE.findall(code)}
+    included = (file.resolve() for start in starts for file in start.parent.glob(f"{start.name}*") if file.is_file())
+    return {file: file.read_bytes() for file in included} | contents
 
 
 def with_dependencies(names: Iterable[str]) -> set[str]:
@@ -99,7 +109,7 @@ def own_contents(name: str) -> dict[Path, bytes]:
     folder = folder_of(packages()[name])
     others = {folder_of(it) for it in packages().values() if folder in folder_of(it).parents} | {folder / "tests"}
     own = (file for file in files([str(folder)]) if others.isdisjoint(file.parents) and file.suffix != ".md")
-    return {file: UNIT_TESTS.sub(b"", file.read_bytes()) for file in own}
+    return with_included({file: UNIT_TESTS.sub(b"", file.read_bytes()) for file in own})
 
 
 @cache

@@ -176,12 +176,23 @@ class Commits(Repository):
         self.parts(a="false")
         self.commit()
         self.write("cache/fixed", "")
-        self.check("--resume", 0)
-        self.check("--at HEAD a", 1)
+        self.assertIn("--resume --at HEAD", self.check("--resume", 0))
+        self.check("--resume --at HEAD", 1)
+
+    def test_a_path_in_a_variable_begins_at_the_work_tree(self):
+        self.parts(a='test -e "$ZK_PROGRAMS/zke"')
+        self.commit()
+        self.write("programs/zke", "")
+        self.env["ZK_PROGRAMS"] = "programs"
+        self.check("--at HEAD a", 0)
 
     def test_a_wrong_commit_runs_nothing(self):
         self.parts(a="true")
         self.assertIn("there is no commit", self.check("--at nowhere a", 2))
+        (self.root / ".ci/check").rename(self.root / "check")
+        self.commit()
+        (self.root / "check").rename(self.root / ".ci/check")
+        self.assertIn("has no .ci/check", self.check("--at HEAD a", 2))
 
 
 class Sources(Repository):
@@ -193,7 +204,9 @@ class Sources(Repository):
         ("server/src/lib.rs", "fn serve() {}\n\n#[cfg(test)]\nmod tests {\n    fn unit() {}\n}\n"),
         ("server/tests/own.rs", "fn own() {}\n"),
         ("wire/Cargo.toml", 'package = {name = "wire"}\n'),
-        ("wire/src/lib.rs", "fn encode() {}\n"),
+        ("wire/src/lib.rs", 'fn encode() { include_str!(concat!("../../pages/Run", "book.md")); }\n'),
+        ("pages/Runbook.md", "page\n"),
+        ("pages/Guide.md", "page\n"),
         ("other/Cargo.toml", 'package = {name = "other"}\n'),
         ("other/src/lib.rs", "fn other() {}\n"),
         ("suite/Cargo.toml", 'package = {name = "suite"}\n'),
@@ -223,6 +236,8 @@ class Sources(Repository):
             ("server/src/lib.rs", "unit", False),
             ("server/tests/own.rs", "own", False),
             ("wire/src/lib.rs", "encode", True),
+            ("pages/Runbook.md", "page", True),
+            ("pages/Guide.md", "page", False),
             ("other/src/lib.rs", "other", False),
             ("suite/src/lib.rs", "harness", True),
             ("suite/tests/suite/main.rs", "Stage", True),

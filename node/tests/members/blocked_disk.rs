@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::AclList;
 
-use crate::ensemble::{Ensemble, SYNC_LIMIT, wait};
+use crate::ensemble::{Ensemble, SYNC_LIMIT, Session, wait};
 use crate::requests::create;
 use crate::time::{let_notice, pace, wait_until_steady};
 
@@ -14,7 +14,11 @@ use crate::time::{let_notice, pace, wait_until_steady};
 fn all_have(ensemble: &Ensemble, size: usize, paths: &[&str]) {
     for id in 1..=size {
         for path in paths {
-            let has = || ensemble.client(id).exists(path).unwrap();
+            // A server that has fallen behind may be catching up, and then closes its connections.
+            let has = || {
+                let client = ensemble.client_of(id, Session::NEW);
+                client.and_then(|mut it| it.exists(path)).is_ok_and(|it| it)
+            };
             wait(&format!("server {id} has {path}"), has);
         }
     }

@@ -15,7 +15,9 @@ use crate::requests::create;
 use crate::time::pace;
 
 const CLIENTS: usize = 150;
-const SETTINGS: &str = "maxClientCnxns=0\nclientMemoryLimitInMb=8\n";
+/// The clients are silent until their turn, which on a busy machine comes after a minute.
+const SETTINGS: &str = "maxClientCnxns=0\nclientMemoryLimitInMb=8\n\
+                        minSessionTimeout=600000\nmaxSessionTimeout=600000\n";
 
 fn peak_mib() -> usize {
     bytes_of("VmHWM:") >> 20

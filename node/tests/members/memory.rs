@@ -135,7 +135,8 @@ fn a_multi_counts_with_its_decoded_operations() {
 /// With five servers, the leader holds the writes of four followers besides its own.
 #[test]
 fn a_follower_takes_only_a_share_of_the_writes_that_its_leader_can_hold() {
-    let ensemble = Ensemble::start(3);
+    // No election can end while all disks hang, so a busy machine must not begin one.
+    let ensemble = Ensemble::start_with(3, "minSilenceMs=3000\n");
     let follower = ensemble.leader().unwrap() % 3 + 1;
     let mut client = ensemble.client(follower);
     let set = Request::SetData {
@@ -146,9 +147,11 @@ fn a_follower_takes_only_a_share_of_the_writes_that_its_leader_can_hold() {
     (1..=3).for_each(|id| ensemble.disk(id).set_faults(|faults| faults.hangs = true));
     client.take_little_at_once().unwrap();
     client.give_up_writing_after(Duration::from_millis(500));
-    let taken = (0..40).take_while(|_| client.send(&set).is_ok()).count();
-    let waiting = number_after(&ensemble.ask(follower, "mntr"), "zk_outstanding_requests");
-    let bytes = waiting.unwrap_or(taken) * 1_000_000;
+    // Only the server's own count tells: the kernel takes megabytes more than the server has read.
+    let _not_all_taken = client.send_often(&set, 40);
+    let said = ensemble.ask(follower, "mntr");
+    assert!(said.contains("zk_server_state\tfollower"), "{said}");
+    let bytes = number_after(&said, "zk_outstanding_requests").unwrap() * 1_000_000;
     assert!(4 * bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
 }
 

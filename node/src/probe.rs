@@ -21,7 +21,7 @@ const ANSWER_BYTES: usize = 64 * 1024;
 pub enum Question {
     /// Does it serve clients? It does if it leads, follows, observes or runs standalone, and was
     /// not told to stop. A voter must also have its vote, because a rolling restart takes the next
-    /// one down then. At a site, reads are enough.
+    /// one down then. An observer must not lag. At a site, reads are enough.
     Ready,
     /// Does it answer at all? It need not have a leader.
     Alive,
@@ -54,6 +54,7 @@ pub(crate) fn readiness(srvr: &str) -> Result<String, String> {
     match Srvr(srvr).mode() {
         _ if Srvr(srvr).is_shutting_down() => Err("is shutting down".into()),
         Some(_) if Srvr(srvr).lacks_vote() => Err("serves, but may not vote yet".into()),
+        Some(_) if Srvr(srvr).is_lagging() => Err("serves, but lags far behind its leader".into()),
         Some(mode) => Ok(mode.word().to_owned()),
         // Without its link, no member of a site can do more, and a Service must still lead to them.
         None if Srvr(srvr).is_read_only() && HomeContact::find(srvr).is_some() => {

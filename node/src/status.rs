@@ -9,7 +9,9 @@ use node_core::member::HOLD_MS;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
-use zoo::answers::{DISK, EPOCH, Mode, NO_VOTE, READ_ONLY, SHUTTING_DOWN, STANDBY_AT, UNCONFIRMED};
+use zoo::answers::{
+    DISK, EPOCH, LAGGING, Mode, NO_VOTE, READ_ONLY, SHUTTING_DOWN, STANDBY_AT, UNCONFIRMED,
+};
 use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
@@ -54,6 +56,8 @@ pub struct Status {
     pub leader: Option<ServerId>,
     /// On an observer: the follower that it learns from.
     pub observer_master: Option<ServerId>,
+    /// On an observer: when it lags too far for new clients, unless its leader confirms it first.
+    pub unready_from: Option<Instant>,
     /// Last transaction in its log.
     pub last_logged: Zxid,
     /// Last transaction on its disk.
@@ -161,6 +165,7 @@ impl Default for Status {
             accepted_epoch: Epoch(0),
             leader: None,
             observer_master: None,
+            unready_from: None,
             last_logged: Zxid::ZERO,
             last_flushed: Zxid::ZERO,
             standby_at: None,
@@ -226,6 +231,9 @@ impl Status {
     #[must_use]
     pub fn own_lines(&self) -> String {
         let mut text = self.history_lines() + &self.disk_line() + &self.stage_line();
+        if self.unready_from.is_some_and(|at| at <= Instant::now()) {
+            text += &format!("{LAGGING}\n");
+        }
         if !self.standalone {
             text += &format!("{EPOCH} {}\n", self.epoch.0);
         }

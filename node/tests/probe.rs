@@ -50,6 +50,10 @@ fn a_server_is_ready_in_one_of_four_modes() {
             no("ADDRESS serves, but may not vote yet"),
         ),
         (
+            "Mode: observer\nLagging behind the leader\n",
+            no("ADDRESS serves, but lags far behind its leader"),
+        ),
+        (
             "This ZooKeeper instance is not currently serving requests\n",
             no("ADDRESS does not serve: This ZooKeeper instance is not currently serving requests"),
         ),

@@ -107,6 +107,9 @@ mutants! {
     ReplyBeforeCommit,
     /// A server resends requests to a later leader though it has missed an epoch in between.
     ResentAcrossEpochs,
+    /// An observer resends requests through another master while the last one may still deliver
+    /// them.
+    ResentWithoutFence,
     /// A request that the lost leader committed is sent again to the next one.
     ResentThoughCommitted,
     /// A connection that its client has left stays open with the next leader.

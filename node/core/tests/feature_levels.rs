@@ -151,7 +151,7 @@ fn a_session_of_the_first_release_can_be_resumed_with_its_password_only() {
             read_only: None,
         };
         learner.step(Event::Connect(ConnectionId(1), request));
-        let asks = matches!(learner.sent.last(), Some(Packet::Revalidate(_)));
+        let asks = matches!(learner.sent.last(), Some(Packet::Revalidate(..)));
         assert_eq!(asks, is_right);
     }
 }

@@ -4,7 +4,7 @@
 use bytes::BytesMut;
 use node_core::peer::effect::Input;
 use node_core::proto::client::Request;
-use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, PROTOCOL_VERSION, Packet};
+use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, PROTOCOL_VERSION, Packet, Route};
 use node_core::zxid::{Epoch, ServerId, Zxid};
 
 use crate::setups::{Rig, SESSION, START, servers};
@@ -45,6 +45,7 @@ fn write_and_sync(leader: &mut Rig, xid: i32) {
             op: request.op() as i32,
             body: body.freeze(),
             auth: None,
+            route: Route::NONE,
         }));
     }
 }

@@ -21,6 +21,7 @@ use node_core::proto::client::{
 };
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
+use node_core::proto::quorum::Route;
 use node_core::proto::txn::{Txn, TxnEntry, TxnHeader};
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
@@ -556,7 +557,7 @@ fn of_very_many_containers_each_look_is_at_some_until_all_have_been_seen() {
 fn only_the_leader_itself_deletes_containers() {
     let (mut leader, path) = (Leader::new(), "/a".to_owned());
     let delete = Request::DeleteContainer { path };
-    let learner = Some(Owner::Learner(LinkId::accepted(1)));
+    let learner = Some(Owner::Learner(LinkId::accepted(1), Route::NONE));
     for (through, error) in [
         (None, ErrorCode::NO_NODE),
         (learner, ErrorCode::UNIMPLEMENTED),

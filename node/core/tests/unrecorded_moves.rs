@@ -85,6 +85,10 @@ impl Follower {
         let config = None;
         self.hear(Packet::NewLeader { epoch, config });
         self.hear(Packet::UpToDate);
+        // A follower that comes back to the same leader sends a fence.
+        if matches!(self.sent.last(), Some(Packet::Request(it)) if it.session == SessionId(0)) {
+            self.hear(Packet::Sync);
+        }
         assert!(self.member.is_serving());
     }
 
@@ -129,7 +133,7 @@ impl Follower {
     /// session then.
     fn confirm(&mut self, id: ConnectionId) -> bool {
         for packet in std::mem::take(&mut self.sent) {
-            if matches!(packet, Packet::Revalidate(_)) {
+            if matches!(packet, Packet::Revalidate(..)) {
                 let (session, valid) = (SESSION, true);
                 self.hear(Packet::Revalidated { session, valid });
             }

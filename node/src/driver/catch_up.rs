@@ -6,7 +6,7 @@ use node_core::peer::logged_diff::LoggedDiff;
 use node_core::zxid::Zxid;
 
 use super::Driver;
-use crate::inbox::Received;
+use crate::inbox::{Message, Received};
 use crate::link::feed::SnapshotFeed;
 use crate::link::{CatchUp, logged};
 
@@ -37,6 +37,19 @@ impl Driver {
                 diff,
             },
         );
+    }
+
+    /// Tells the peer if [`catch_up`](Self::catch_up) would send this DIFF.
+    pub(super) fn check_log(&self, link: LinkId, diff: LoggedDiff) {
+        let Some(found) = logged::read_diff(&self.shared, diff, link.is_of_site()) else {
+            return;
+        };
+        let report = self.report.clone();
+        tokio::spawn(async move {
+            if found.await.is_some() {
+                report.send(Message::Peer(Input::LogSuffices(link)));
+            }
+        });
     }
 
     /// Loads the replica from disk again.

@@ -47,6 +47,7 @@ impl Driver {
             } => {
                 self.catch_up(link, zxid, or_diff);
             }
+            Effect::CheckLog { link, diff } => self.check_log(link, *diff),
             Effect::SendBacklog {
                 link,
                 learner,

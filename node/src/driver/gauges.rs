@@ -263,6 +263,7 @@ impl Driver {
         (status.epoch, status.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());
         status.leader = peer.leader();
         status.observer_master = peer.observer_master();
+        status.unready_from = peer.unready_from().map(|at| self.instant(at));
         let configs = [peer.config(), peer.last_seen_config()];
         if !status
             .configs

@@ -108,7 +108,7 @@ impl Driver {
                 let weight = weight(request.op, &request.body);
                 queue.push(request.session, weight, Waiting::Forwarded(link, packet));
             }
-            Packet::Revalidate(wanted) => {
+            Packet::Revalidate(wanted, _) => {
                 self.shared.metrics.counted.revalidations.add(1);
                 let (session, waiting) = (wanted.session, Waiting::Forwarded(link, packet));
                 match peer.orders_revalidations(link) {

@@ -527,7 +527,7 @@ impl Ensemble {
                 };
                 self.queue.push_back((id, Event::Input(input)));
             }
-            Notice::LearnerRevalidate { link, session } => {
+            Notice::LearnerRevalidate { link, session, .. } => {
                 let round = running.peer.next_round();
                 running.questions.push((round, link, session.session));
                 self.queue

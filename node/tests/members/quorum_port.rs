@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use node_client::{CreateMode, op};
 use node_core::proto::client::{OpCode, Request};
 use node_core::proto::data::{Id, SessionTimeout};
-use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, PROTOCOL_VERSION, Packet};
+use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, PROTOCOL_VERSION, Packet, Route};
 use node_core::zxid::{Epoch, ServerId, SessionId, Zxid};
 use rustix::net::sockopt::set_socket_recv_buffer_size;
 
@@ -58,6 +58,7 @@ fn a_learner_that_does_not_serve_can_send_no_request_and_nothing_large() {
             scheme: "super".into(),
             id: String::new(),
         }])),
+        route: Route::NONE,
     });
     let session = SessionTimeout {
         session: SessionId(1),
@@ -67,7 +68,7 @@ fn a_learner_that_does_not_serve_can_send_no_request_and_nothing_large() {
     assert!(is_refused(&ensemble, &[observer(0), everything]));
     assert!(is_refused(
         &ensemble,
-        &[observer(0), Packet::Revalidate(session)]
+        &[observer(0), Packet::Revalidate(session, Route::NONE)]
     ));
     assert!(is_refused(&ensemble, &[observer(0x7fff_fffe)]));
     assert!(is_refused(&ensemble, &[Packet::Snap(Zxid(5))]));
@@ -77,6 +78,7 @@ fn a_learner_that_does_not_serve_can_send_no_request_and_nothing_large() {
         op: OpCode::Create as i32,
         body: vec![0; 100_000].into(),
         auth: None,
+        route: Route::NONE,
     });
     assert!(is_refused(&ensemble, &[long]));
     assert_eq!(ensemble.leader(), leader);

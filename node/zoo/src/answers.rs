@@ -103,6 +103,12 @@ impl Srvr<'_> {
         field(self.0, NO_VOTE) == Some("")
     }
 
+    /// True if it is an observer that lags too far for new clients.
+    #[must_use]
+    pub fn is_lagging(self) -> bool {
+        field(self.0, LAGGING) == Some("")
+    }
+
     /// True if its disk is full or hangs.
     #[must_use]
     pub fn is_disk_blocked(self) -> bool {
@@ -275,6 +281,9 @@ const SLOW_WRITE: &str = "Slow write at/queue/flush/quorum/apply:";
 pub const UNCONFIRMED: &str = "History: unconfirmed";
 /// In `srvr`: the line that follows it on a voter, whose mode is `observer` meanwhile.
 pub const NO_VOTE: &str = "Vote: not yet";
+/// In `srvr`: the line of an observer that lags too far for new clients. Apache's servers do not
+/// have it.
+pub const LAGGING: &str = "Lagging behind the leader";
 /// In `srvr`: the start of `Disk is full` and `Disk hangs`. Apache's servers do not have it.
 pub const DISK: &str = "Disk ";
 /// In `srvr`: the line of a server that was told to stop. Apache's servers do not have it.

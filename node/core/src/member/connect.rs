@@ -126,7 +126,7 @@ impl Member {
             self.run(cx);
         } else {
             self.connections.begin_revalidation(wanted.session);
-            let forward = Input::Forward(Forward::Revalidate(wanted));
+            let forward = Input::Forward(Forward::Revalidate(wanted, self.route()));
             self.input(cx, forward);
         }
     }

@@ -6,8 +6,9 @@
 //! epoch fences off the old leader, so it is safe to send it again.
 //!
 //! This holds if this server follows the very next epoch, has seen all of the history in between,
-//! and the old leader recorded moves ([`session_moves`](super::session_moves)). If not, the fate of
-//! the requests is unknown, and the connections are closed.
+//! and the old leader recorded moves ([`session_moves`](super::session_moves)). A fence does the
+//! same within an epoch ([`routes`](super::routes)). Otherwise the fate of the requests is unknown,
+//! and the connections are closed.
 
 use super::connections::Connections;
 use super::local_sessions::LocalSessions;
@@ -142,7 +143,8 @@ impl Member {
     }
 
     /// There is a leader again, and all of its history is applied: lets the clients go on.
-    pub(super) fn resume(&mut self, cx: &mut Context<'_>) {
+    /// `is_fenced` is true if it is the lost leader, which has answered a fence.
+    pub(super) fn resume(&mut self, cx: &mut Context<'_>, is_fenced: bool) {
         // A handshake takes the session from any other server, so a stale one must be closed. Only
         // recorded moves reveal that it is stale, and the leader of a skipped epoch may not have
         // recorded them.
@@ -152,7 +154,7 @@ impl Member {
         }
         let Some(lost) = lost else { return };
         let arrivals = self.service.release();
-        if epoch != lost.next() && !mutant!(ResentAcrossEpochs) {
+        if epoch != lost.next() && !is_fenced && !mutant!(ResentAcrossEpochs) {
             self.close_known_clients(cx);
         }
         self.local.cancel_upgrades();

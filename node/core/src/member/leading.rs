@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::digests::Digests;
 use super::question::Question;
+use super::routes::{FENCE, Fences};
 use super::session_moves::{self, SessionMoves};
 use super::work::Work;
 use super::{Context, Member, Mode, Period};
@@ -33,6 +34,7 @@ pub(super) struct Leading {
     /// answered first.
     questions: VecDeque<(Zxid, u64, Question)>,
     pub(super) moves: SessionMoves,
+    pub(super) fences: Fences,
     /// Syncs of Apache's learners. Those match each answer with the oldest write or sync that they
     /// have forwarded. So a sync must be answered right after the commit of this zxid, before the
     /// next commit goes out.
@@ -89,6 +91,7 @@ impl Member {
             digests: Digests::default(),
             questions: VecDeque::new(),
             moves: SessionMoves::default(),
+            fences: Fences::default(),
             apache_syncs: VecDeque::new(),
             sessions_due: None,
             containers_due: cx.clock.now.after(self.settings.container_interval_ms),
@@ -284,6 +287,9 @@ impl Member {
             return;
         };
         if op == OpCode::Sync && self.peer.takes_late_syncs(link) {
+            if request.session == FENCE {
+                self.take_fence(cx.clock.now, link, request.route);
+            }
             return self.answer_later(cx, Question::Sync(link));
         }
         if op == OpCode::Sync {
@@ -294,6 +300,11 @@ impl Member {
             }
             return self.answer_apache_syncs(cx);
         }
+        // The learner sends it again, or has done so.
+        if leading.fences.is_abandoned(request.route) {
+            return;
+        }
+        let owner = Owner::Learner(link, request.route);
         let request = WriteRequest {
             session: request.session,
             xid: request.xid,
@@ -303,7 +314,7 @@ impl Member {
                 .proposal_options
                 .complete(request.auth.unwrap_or_default()),
         };
-        self.propose(cx, &request, Some(Owner::Learner(link)));
+        self.propose(cx, &request, Some(owner));
     }
 
     /// On the leader: the number of syncs, and of similar questions, that wait for their answer.
@@ -413,7 +424,7 @@ impl Member {
                 })
         {
             match question {
-                Question::Moved(_, session) | Question::MovedHere(_, session)
+                Question::Moved(_, session, _) | Question::MovedHere(_, session)
                     if leading.sessions.is_closing(session) && !mutant!(EndsBeforeCommit) =>
                 {
                     // It is only dead when its end is committed.
@@ -427,7 +438,7 @@ impl Member {
                     let answer = Answer::Sync;
                     cx.inputs.push_back(Input::Answer { link, answer });
                 }
-                Question::Moved(link, session) => {
+                Question::Moved(link, session, _) => {
                     let valid =
                         leading.moves.finish(session) && leading.sessions.may_resume(session);
                     let answer = Answer::Revalidated { session, valid };

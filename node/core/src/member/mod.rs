@@ -19,6 +19,7 @@ pub mod prep;
 mod proposing;
 mod question;
 mod requests;
+mod routes;
 mod service;
 pub mod session;
 pub mod session_moves;
@@ -37,7 +38,7 @@ use crate::proto::client::{ConnectRequest, OpCode, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::PeerState;
-use crate::proto::quorum::{Packet, Proposal};
+use crate::proto::quorum::{Packet, Proposal, Route};
 use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::quorum::config::QuorumConfig;
 use crate::replica::Replica;
@@ -182,6 +183,8 @@ pub struct Member {
     service: Service,
     local: LocalSessions,
     ids: SessionIds,
+    /// Its present or last way to the leader.
+    route: Route,
     connections: Connections,
     /// Sessions that were active since the leader last asked: when, and their timeouts.
     touched: BTreeMap<SessionId, (Time, i32)>,
@@ -207,6 +210,7 @@ impl Member {
             local: LocalSessions::new(peer.beat_ms()),
             peer,
             service: Service::default(),
+            route: ids.first_route(),
             ids,
             connections: Connections::default(),
             touched: BTreeMap::new(),
@@ -406,10 +410,7 @@ impl Member {
     fn notice(&mut self, cx: &mut Context<'_>, notice: Notice) {
         match notice {
             Notice::Commit(proposal) => self.commit(cx, proposal),
-            Notice::Serve { records_moves } => {
-                self.service.settle(records_moves);
-                cx.out.settle = true;
-            }
+            Notice::Serve { records_moves } => self.begin_route(cx, records_moves),
             Notice::StopServing => self.stop_serving(cx),
             Notice::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Notice::SyncReply => self.sync_reply(cx),
@@ -423,12 +424,13 @@ impl Member {
                     sessions,
                 });
             }
-            Notice::LearnerRevalidate { link, session } => {
-                self.client_moved(
-                    cx.clock.now,
-                    session,
-                    Question::Moved(link, session.session),
-                );
+            Notice::LearnerRevalidate {
+                link,
+                session,
+                route,
+            } => {
+                let question = Question::Moved(link, session.session, route);
+                self.client_moved(cx.clock.now, session, question);
             }
             Notice::LearnerTouched { link, sessions } => {
                 self.learner_touched(cx.clock.now, link, &sessions);
@@ -503,14 +505,22 @@ impl Member {
         self.answer_questions(cx);
     }
 
+    /// Asks the caller to apply the history. This server serves when that is done.
+    fn settle(&mut self, cx: &mut Context<'_>, records_moves: bool) {
+        self.service.settle(records_moves);
+        cx.out.settle = true;
+    }
+
     fn settled(&mut self, cx: &mut Context<'_>) {
         let Mode::Settling(records_moves) = *self.service.mode() else {
             return;
         };
+        let is_fenced = self.returns_to_leader();
         let period = Period {
             epoch: self.peer.current_epoch(),
             from: cx.clock.now,
             records_moves,
+            has_route: self.may_name_route(),
         };
         let config = self.peer.config();
         cx.work(Work::SetConfig {
@@ -530,7 +540,7 @@ impl Member {
             self.close_known_clients(cx);
         }
         cx.work(Work::Serve);
-        self.resume(cx);
+        self.resume(cx, is_fenced);
         self.touch_connected(cx.clock.now);
     }
 

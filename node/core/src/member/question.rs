@@ -3,6 +3,7 @@
 use crate::member::pipeline::Place;
 use crate::member::session::Owner;
 use crate::peer::effect::LinkId;
+use crate::proto::quorum::Route;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::SessionId;
 
@@ -18,7 +19,7 @@ pub(super) enum Question {
     /// A client that has moved to a learner. After a reconnect, a client may number its requests
     /// from 1 again. It must not mistake the results of earlier requests for answers to new ones,
     /// so its move waits for these.
-    Moved(LinkId, SessionId),
+    Moved(LinkId, SessionId, Route),
     /// A client that has moved to this server.
     MovedHere(ConnectionId, SessionId),
 }
@@ -27,7 +28,8 @@ impl Question {
     /// The server that asks.
     pub(super) fn owner(self) -> Owner {
         match self {
-            Self::Sync(link) | Self::Moved(link, _) => Owner::Learner(link),
+            Self::Sync(link) => Owner::Learner(link, Route::NONE),
+            Self::Moved(link, _, route) => Owner::Learner(link, route),
             Self::SyncHere(..) | Self::MovedHere(..) => Owner::Local,
         }
     }

@@ -8,7 +8,7 @@ use super::work::Work;
 use super::{Context, Member, Mode};
 use crate::limits::Limit;
 use crate::peer::effect::{Forward, Input, LinkId};
-use crate::peer::site::changes_membership;
+use crate::peer::site::{changes_membership, may_request};
 use crate::proto::client::{OpCode, Request, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::feature_level::Extension;
@@ -94,23 +94,33 @@ impl Member {
                 self.propose(cx, &request, Some(Owner::Local));
                 self.run(cx);
             }
-            Mode::Learner(_) => {
-                let request = ForwardedRequest {
-                    session: request.session,
-                    xid: request.xid,
-                    op: request.op as i32,
-                    body: request.body,
-                    auth: Some(request.ids),
-                };
-                self.input(cx, Input::Forward(Forward::Request(request)));
-            }
+            Mode::Learner(_) => self.forward(cx, request),
             // The next leader will get it.
-            Mode::Stopped | Mode::ReadOnlyDue(_) | Mode::ReadOnly | Mode::Settling(_) => {}
+            Mode::Stopped
+            | Mode::ReadOnlyDue(_)
+            | Mode::ReadOnly
+            | Mode::AwaitingFence
+            | Mode::Settling(_) => {}
         }
     }
 
+    #[inline]
+    pub(super) fn forward(&mut self, cx: &mut Context<'_>, request: WriteRequest) {
+        let request = ForwardedRequest {
+            session: request.session,
+            xid: request.xid,
+            op: request.op as i32,
+            body: request.body,
+            auth: Some(request.ids),
+            route: self.route(),
+        };
+        self.input(cx, Input::Forward(Forward::Request(request)));
+    }
+
     pub(super) fn sync_reply(&mut self, cx: &mut Context<'_>) {
-        if let Some((session, place)) = self.service.syncs().and_then(|it| it.pop_front()) {
+        if let Mode::AwaitingFence = self.service.mode() {
+            self.settle(cx, self.service.period().records_moves);
+        } else if let Some((session, place)) = self.service.syncs().and_then(|it| it.pop_front()) {
             self.pipeline.answer(session, place);
             self.release_syncs(cx, session);
         }
@@ -128,7 +138,7 @@ impl Member {
 /// connection.
 #[inline]
 pub(super) fn may_pass(link: LinkId, request: &ForwardedRequest) -> bool {
-    !link.is_of_site() || !changes_membership(request.op, &request.body) || mutant!(SitesAreTrusted)
+    !link.is_of_site() || may_request(request) || mutant!(SitesAreTrusted)
 }
 
 /// True if the request is or contains one of ClickHouse's writes.

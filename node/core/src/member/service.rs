@@ -5,7 +5,7 @@
 //!      ┌───────────────────────────── the leader is lost ◄─────────────────────────────┐
 //!      ▼                                                                               │
 //!   Stopped ──in sync with a leader──► Settling ──its history is applied──► Learner or Leader
-//!    │   ▲
+//!    │   ▲     └──► AwaitingFence ────────┘
 //!    │   └──────────── an election has a winner ──┬─────────────────────────┐
 //!    └── an election begins, if allowed ──► ReadOnlyDue ──it takes long──► ReadOnly
 //! ```
@@ -46,6 +46,8 @@ pub(super) enum Mode {
     Stopped,
     ReadOnlyDue(Time),
     ReadOnly,
+    /// It is back with the same leader: see [`routes`](super::routes).
+    AwaitingFence,
     /// With the next period's [`records_moves`](Period::records_moves).
     Settling(bool),
     /// With the syncs in flight, oldest first.
@@ -60,6 +62,8 @@ pub(super) struct Period {
     pub(super) from: Time,
     /// True if the leader records the moves of sessions in the history.
     pub(super) records_moves: bool,
+    /// True if this server's requests name their route.
+    pub(super) has_route: bool,
 }
 
 /// The clients that wait for a new leader.
@@ -110,8 +114,16 @@ impl Service {
         match &self.mode {
             Mode::Leader(leading) => may_propose().then(|| leading.next_deadline()),
             Mode::ReadOnlyDue(at) => overdue().into_iter().chain([*at]).min(),
-            Mode::Stopped | Mode::ReadOnly | Mode::Settling(_) | Mode::Learner(_) => overdue(),
+            Mode::Stopped
+            | Mode::ReadOnly
+            | Mode::AwaitingFence
+            | Mode::Settling(_)
+            | Mode::Learner(_) => overdue(),
         }
+    }
+
+    pub(super) fn await_fence(&mut self) {
+        self.mode = Mode::AwaitingFence;
     }
 
     pub(super) fn settle(&mut self, records_moves: bool) {

@@ -12,6 +12,7 @@ use super::grace::Grace;
 pub use crate::hash::apaches_password;
 use crate::peer::effect::LinkId;
 use crate::proto::data::SessionTimeout;
+use crate::proto::quorum::Route;
 use crate::zxid::{ServerId, SessionId, Time};
 
 /// How long to remember the last report of a learner, in ms: longer than any usual session timeout.
@@ -91,6 +92,11 @@ impl SessionIds {
         SessionId(id)
     }
 
+    /// Names this process to its leaders.
+    pub(super) fn first_route(&self) -> Route {
+        Route::first(SessionId(self.next))
+    }
+
     /// The password of any session of the ensemble. `None` if it is derived from a secret that this
     /// server does not have.
     #[must_use]
@@ -120,8 +126,8 @@ pub fn hearing_ms(tick_ms: u64, shortest_timeout_ms: u64) -> u64 {
 pub enum Owner {
     /// The leader itself.
     Local,
-    /// The learner behind this link.
-    Learner(LinkId),
+    /// The learner behind this link, or one of its observers.
+    Learner(LinkId, Route),
 }
 
 /// The tracker's answer to a request of a session.
@@ -154,6 +160,8 @@ struct Tracked {
     waits: bool,
     /// True if a client has reconnected with it.
     has_moved: bool,
+    /// True if it has [changed its route](SessionTracker::reroute) since its client was last heard.
+    was_rerouted: bool,
     /// True if its client may neither write nor reconnect, so that it expires.
     is_evicted: bool,
     closing: bool,
@@ -233,6 +241,7 @@ impl SessionTracker {
             owner: None,
             waits: false,
             has_moved: false,
+            was_rerouted: false,
             is_evicted: false,
             closing: false,
         };
@@ -267,6 +276,7 @@ impl SessionTracker {
             return;
         };
         let due = after(now, timeout_ms.min(tracked.timeout_ms));
+        tracked.was_rerouted = false;
         tracked.is_disputed |= *tracked.heard_by.get_or_insert(by) != by;
         if due > tracked.due {
             tracked.due = due;
@@ -366,6 +376,34 @@ impl SessionTracker {
         true
     }
 
+    /// Gives a learner's sessions to its new route.
+    ///
+    /// Nobody waits for the reports of the old link from here on, though the learner still keeps its
+    /// clients by that link's lease. So each session lasts for a timeout from that link's last
+    /// report. It gets that only once, or a learner that keeps changing its master would keep the
+    /// lock of a dead client for ever.
+    pub(super) fn reroute(&mut self, link: LinkId, route: Route) {
+        let mut extended = Vec::new();
+        for (session, tracked) in &mut self.sessions {
+            let old_link = match tracked.owner {
+                Some(Owner::Learner(old_link, old)) if old.precedes(route) => old_link,
+                _ => continue,
+            };
+            tracked.owner = Some(Owner::Learner(link, route));
+            if let Some(report) = self.reports.get(&old_link)
+                && !std::mem::replace(&mut tracked.was_rerouted, true)
+            {
+                tracked.due = tracked
+                    .due
+                    .max(after(report.arrived_at, tracked.timeout_ms));
+                extended.push((*session, tracked.due));
+            }
+        }
+        for (session, due) in extended {
+            self.move_to_bucket(self.bucket(due), session);
+        }
+    }
+
     /// The beginning or the move of a session is committed. Now its client is answered, and its
     /// timeout begins.
     pub fn answered(&mut self, now: Time, session: SessionId) {
@@ -431,7 +469,7 @@ impl SessionTracker {
         if tracked.is_disputed && tracked.owner.is_none() {
             return self.reports.values().any(leaves_doubt);
         }
-        let Some(Owner::Learner(link)) = tracked.owner.or(tracked.heard_by) else {
+        let Some(Owner::Learner(link, _)) = tracked.owner.or(tracked.heard_by) else {
             return false;
         };
         self.reports.get(&link).is_some_and(leaves_doubt)
@@ -563,13 +601,13 @@ mod tests {
     fn only_the_owner_writes_until_the_client_moves() {
         let mut tracker = SessionTracker::new(Time(0), 100, [(S, 250)]);
         assert_eq!(
-            tracker.check(S, Owner::Learner(LinkId::accepted(1))),
+            tracker.check(S, Owner::Learner(LinkId::accepted(1), Route::NONE)),
             SessionCheck::Alive
         );
         assert_eq!(tracker.check(S, Owner::Local), SessionCheck::Moved);
         assert!(tracker.revalidate(Time(5), S, 250, Owner::Local));
         assert_eq!(
-            tracker.check(S, Owner::Learner(LinkId::accepted(1))),
+            tracker.check(S, Owner::Learner(LinkId::accepted(1), Route::NONE)),
             SessionCheck::Moved
         );
         tracker.set_closing(S);

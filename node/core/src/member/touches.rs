@@ -6,6 +6,7 @@ use super::connections::Client;
 use crate::member::session::{Owner, hearing_ms};
 use crate::peer::effect::LinkId;
 use crate::proto::data::SessionTimeout;
+use crate::proto::quorum::Route;
 use crate::zxid::{SessionId, Time};
 
 impl Member {
@@ -46,7 +47,7 @@ impl Member {
             leading.sessions.reported(session_time, link, asked_at);
         }
         if !mutant!(UntouchedSessions) {
-            self.touched(now, sessions, Owner::Learner(link));
+            self.touched(now, sessions, Owner::Learner(link, Route::NONE));
         }
     }
 

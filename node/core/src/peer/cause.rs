@@ -59,7 +59,7 @@ causes! {
         Disconnected, "disconnected", "the connection to the leader has ended";
         Unreachable, "unreachable", "the elected leader takes no call";
         Silent, "silent", "the leader was not heard in time";
-        Slow, "slow", "the leader's packets are far behind";
+        Slow, "slow", "the packets of the leader or the observer master are far behind";
         Stalled, "stalled", "the leader commits nothing, and another voter looks for a leader";
         NoQuorum, "no_quorum", "no quorum has followed this server in time";
         LostQuorum, "lost_quorum", "this server has led, and hears no quorum any more";

@@ -17,7 +17,7 @@ use super::cause::{DropCause, LeaveCause};
 use super::logged_diff::LoggedDiff;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::{Notification, PeerState};
-use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
+use crate::proto::quorum::{ForwardedRequest, Packet, Proposal, Route};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
 
@@ -114,6 +114,8 @@ pub enum Input {
         /// The packets, in order.
         packets: Vec<Packet>,
     },
+    /// The learner on this connection needs no snapshot: see [`Effect::CheckLog`].
+    LogSuffices(LinkId),
     /// The snapshot after a SNAP packet has arrived completely, including its signature. It is not
     /// installed yet.
     SnapshotReceived {
@@ -221,7 +223,7 @@ pub enum Forward {
     /// A write or a sync.
     Request(ForwardedRequest),
     /// A client moved here with its session.
-    Revalidate(SessionTimeout),
+    Revalidate(SessionTimeout, Route),
 }
 
 impl Forward {
@@ -229,7 +231,7 @@ impl Forward {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Request(request) => request.body.len(),
-            Self::Revalidate(_) => 0,
+            Self::Revalidate(..) => 0,
         }
     }
 }
@@ -238,7 +240,7 @@ impl From<Forward> for Packet {
     fn from(forward: Forward) -> Self {
         match forward {
             Forward::Request(request) => Self::Request(request),
-            Forward::Revalidate(session) => Self::Revalidate(session),
+            Forward::Revalidate(session, route) => Self::Revalidate(session, route),
         }
     }
 }
@@ -297,6 +299,14 @@ pub enum Effect {
         zxid: Zxid,
         /// A DIFF that may be sent instead, if that is cheaper.
         or_diff: Option<Box<LoggedDiff>>,
+    },
+    /// Find out if this DIFF would be sent in place of a snapshot. If so, report
+    /// [`Input::LogSuffices`].
+    CheckLog {
+        /// The connection of the learner that waits for it.
+        link: LinkId,
+        /// The transactions that it lacks.
+        diff: Box<LoggedDiff>,
     },
     /// Send the packets of a backlog. Later ones queue behind them. If it stops early, close the
     /// connection and send no more.
@@ -405,6 +415,8 @@ pub enum Notice {
         link: LinkId,
         /// The session.
         session: SessionTimeout,
+        /// The way of that client's requests.
+        route: Route,
     },
     /// On the leader: the sessions that were active on a learner.
     LearnerTouched {

@@ -21,6 +21,7 @@ mod digests;
 mod early;
 pub mod effect;
 pub mod election;
+mod lag;
 mod leaving;
 mod local;
 pub mod logged_diff;
@@ -213,6 +214,7 @@ impl Peer {
             Role::Leading(leader) => leader.extend_deadlines(now, late_ms, &self.local),
             Role::Following(learner) | Role::Observing(learner) => {
                 learner.extend_deadlines(now, late_ms, &self.local);
+                self.local.excuse_lag(now, late_ms);
             }
             Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => {}
         }
@@ -269,6 +271,7 @@ impl Roles {
             Input::SnapshotReceived { link, zxid, config } => {
                 self.snapshot_received(cx, link, (zxid, config));
             }
+            Input::LogSuffices(link) => self.log_suffices(cx, link),
             Input::SnapshotLacks { link, path } => self.snapshot_lacks(cx, link, &path)?,
             Input::SnapshotSaved(zxid) => {
                 cx.local.history.snapshot_saved(zxid);
@@ -332,6 +335,14 @@ impl Roles {
     ) {
         if let Role::Following(learner) | Role::Observing(learner) = &mut self.current {
             learner.snapshot_received(cx, link, snapshot);
+        }
+    }
+
+    fn log_suffices(&mut self, cx: &mut Context<'_>, link: LinkId) {
+        match (&mut self.current, &mut self.relay) {
+            (Role::Leading(leader), _) => leader.log_suffices(cx, link),
+            (_, Some(relay)) => relay.log_suffices(cx, link),
+            (_, None) => {}
         }
     }
 

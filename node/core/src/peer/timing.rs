@@ -119,6 +119,12 @@ impl Timing {
         self.ping_ms.min(self.tick_ms / 2).max(1)
     }
 
+    /// The age at which a lease is late. A silent server is given up well before that, and by
+    /// default a client with the shortest timeout is not let go yet.
+    pub(crate) fn late_ms(&self) -> u64 {
+        2 * self.silence_min_ms
+    }
+
     /// `ms`, doubled for each setback, up to `init_ms`.
     pub(crate) fn doubled(&self, ms: u64, setbacks: u32) -> u64 {
         let factor = 1_u64 << setbacks.min(16);

@@ -458,7 +458,7 @@ impl Net {
                     None => inputs.push_back(Input::Flushed(proposal.zxid)),
                 }
             }
-            Output::Notice(Notice::LearnerRevalidate { link, session }) => {
+            Output::Notice(Notice::LearnerRevalidate { link, session, .. }) => {
                 let server = self.servers.get_mut(&id).unwrap();
                 let round = server.peer.as_ref().unwrap().next_round();
                 server.questions.push((round, link, session.session));

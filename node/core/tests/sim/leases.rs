@@ -5,7 +5,7 @@ use node_core::member::session::{Owner, SessionCheck, SessionTracker};
 use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::client::Request;
 use node_core::proto::data::SessionTimeout;
-use node_core::proto::quorum::Packet;
+use node_core::proto::quorum::{Packet, Route};
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{ServerId, SessionId, Time};
 
@@ -161,10 +161,10 @@ fn a_new_leader_waits_for_the_server_through_which_a_client_writes() {
     };
     let [present, former] = [1, 2].map(LinkId::accepted);
     let mut tracker = SessionTracker::new(Time(0), PING_MS, [(session, timeout_ms)]);
-    tracker.touch(Time(2), heard, Owner::Learner(former));
-    let check = tracker.check(session, Owner::Learner(present));
+    tracker.touch(Time(2), heard, Owner::Learner(former, Route::NONE));
+    let check = tracker.check(session, Owner::Learner(present, Route::NONE));
     assert_eq!(check, SessionCheck::Alive);
-    tracker.touch(Time(2), heard, Owner::Learner(present));
+    tracker.touch(Time(2), heard, Owner::Learner(present, Route::NONE));
     tracker.reported(Time(1000), present, Time(998));
     tracker.reported(Time(3500), former, Time(3498));
     assert_eq!(tracker.next_expired(Time(3500), 110), None);
@@ -239,10 +239,13 @@ fn a_forwarded_request_is_a_sign_of_life_when_it_arrives_not_when_its_turn_comes
     world.run_for(100);
     let link = world.ends.keys().find(|end| end.0 == leader).unwrap().2;
     let before = world.peer(leader).fresh_until();
-    let packet = Packet::Revalidate(SessionTimeout {
-        session: SessionId(1),
-        timeout_ms: 800,
-    });
+    let packet = Packet::Revalidate(
+        SessionTimeout {
+            session: SessionId(1),
+            timeout_ms: 800,
+        },
+        Route::NONE,
+    );
     world.step(leader, Input::Packet { link, packet });
     assert_eq!(world.peer(leader).fresh_until(), before);
     world.step(leader, Input::SignOfLife(link));

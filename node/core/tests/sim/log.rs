@@ -17,9 +17,6 @@ use crate::world::{End, World};
 /// often.
 const STUCK_MS: u64 = 1_000;
 
-/// The most log that a learner gets instead of a snapshot.
-const DIFF_BYTES: usize = 8 << 10;
-
 /// The purpose of a snapshot.
 pub(crate) enum Purpose {
     /// For a learner, with the packets that wait behind it.
@@ -80,17 +77,27 @@ impl World {
     /// Sends a learner a DIFF from the log if that is short, and otherwise a snapshot.
     pub(crate) fn catch_up(&mut self, end: End, or_diff: Option<Box<LoggedDiff>>) {
         let (id, _, link) = end;
-        let packets = or_diff.and_then(|diff| {
-            let log = self.nodes[&id].disk.records(diff.first());
-            let mut packets = Vec::new();
-            diff.packets(log, DIFF_BYTES, |packet| packets.push(packet))?;
-            Some(packets.into_iter())
-        });
-        let Some(packets) = packets else {
+        let Some(packets) = or_diff.and_then(|diff| self.read_diff(id, *diff)) else {
             return self.begin_snapshot(id, Purpose::Learner(link, Vec::new()));
         };
         self.counts.logged_diffs += 1;
-        packets.for_each(|packet| self.send_packet(end, packet));
+        packets
+            .into_iter()
+            .for_each(|packet| self.send_packet(end, packet));
+    }
+
+    /// Tells a server a moment later if `catch_up` would send this DIFF.
+    pub(crate) fn check_log(&mut self, (node, life, link): End, diff: LoggedDiff) {
+        if self.read_diff(node, diff).is_some() {
+            let input = Input::LogSuffices(link);
+            self.schedule(self.now + 2, Event::Input { node, life, input });
+        }
+    }
+
+    fn read_diff(&self, id: ServerId, diff: LoggedDiff) -> Option<Vec<Packet>> {
+        let (log, mut packets) = (self.nodes[&id].disk.records(diff.first()), Vec::new());
+        diff.packets(log, self.diff_bytes, |packet| packets.push(packet))?;
+        Some(packets)
     }
 
     /// Sends one of Apache's learners all that it lacks. If it is refused, the administrator

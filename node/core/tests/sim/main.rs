@@ -19,6 +19,7 @@ mod damage;
 mod digests;
 mod disk;
 mod disputes;
+mod disturbance;
 mod extensions;
 mod failover;
 mod faults;
@@ -144,6 +145,15 @@ fn an_ensemble_recovers_from_damage_and_slow_leaders() {
     let default = 0..depth::pick(depth::QUICK_CASES, 400);
     run_all(seeds(default), time_limit(), |seed| {
         recovery::run(seed, traced)
+    });
+}
+
+#[test]
+fn clients_of_members_that_stay_up_notice_nothing() {
+    let traced = setting("SIM_TRACE").is_some();
+    let default = 0..depth::pick(4, 400);
+    run_all(seeds(default), time_limit(), |seed| {
+        disturbance::run(seed, traced)
     });
 }
 

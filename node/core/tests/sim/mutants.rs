@@ -20,6 +20,7 @@ mod counts;
 mod damage;
 mod disk;
 mod disputes;
+mod disturbance;
 mod faults;
 mod grants;
 mod log;
@@ -155,6 +156,7 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
         (Some((_, story)), _) => run_seed(seed, &story.setup, traced, story.tell),
         (None, Mutant::UpgradeLost | Mutant::ReadersStay) => run_with_policy(seed, traced),
         (None, Mutant::ShortStandbyLeads) => standby::run(seed, traced),
+        (None, Mutant::ResentWithoutFence) => disturbance::run(seed, traced),
         (None, Mutant::GrantsLag) => grants::run(seed, traced),
         (None, Mutant::RestoreOutlivesLeader) => restore::run(seed, traced),
         (

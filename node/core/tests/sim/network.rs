@@ -95,7 +95,7 @@ impl World {
             Packet::Request(request) if is_apache => &[(end, Some(request.session)), (end, None)],
             Packet::Request(request) if request.op == OpCode::Sync as i32 => &[(end, None)],
             Packet::Request(request) => &[(end, Some(request.session))],
-            Packet::Revalidate(wanted) => &[(end, Some(wanted.session))],
+            Packet::Revalidate(wanted, _) => &[(end, Some(wanted.session))],
             _ => return at,
         };
         let at = at + 10 * u64::from(self.rng.one_in(8));

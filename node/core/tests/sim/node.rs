@@ -430,6 +430,7 @@ impl World {
                 assert!(last == zxid || is_start, "{id} sends {last} as {zxid}");
                 self.catch_up((id, life, link), or_diff);
             }
+            Effect::CheckLog { link, diff } => self.check_log((id, life, link), *diff),
             Effect::SendBacklog {
                 link,
                 learner,
@@ -538,6 +539,7 @@ impl World {
             | Effect::Dial { .. }
             | Effect::CloseLink(_)
             | Effect::Send { .. }
+            | Effect::CheckLog { .. }
             | Effect::SendBacklog { .. }
             | Effect::SendSnapshot { .. } => unreachable!("these are for the network"),
         }

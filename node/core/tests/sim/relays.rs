@@ -2,6 +2,8 @@
 
 use std::cell::Cell;
 
+use node_core::member::{ClientPolicy, SessionKind};
+use node_core::peer::cause::LeaveCause;
 use node_core::proto::client::Request;
 use node_core::zxid::ServerId;
 
@@ -40,6 +42,14 @@ fn masters_at_quorum_ports_and_in_zones_keep_all_guarantees_under_faults() {
         scenario.setup.observers += 4;
         run_seed(seed, &scenario.setup, traced, |world| {
             world.use_masters(seed);
+            // No leader knows whose a local session is, so only a fence stops its late writes.
+            if seed % 3 == 0 {
+                let policy = ClientPolicy {
+                    sessions: SessionKind::Upgradable,
+                    ..ClientPolicy::default()
+                };
+                world.set_policy(policy, &world.ids());
+            }
             scenario.run(world);
         })
     });
@@ -229,6 +239,72 @@ fn new_observers_queue_for_the_followers_snapshots() {
         world.mood = Mood::Quiet;
         assert_eq!(join_at_once(&mut world), [at_once, at_once, 0]);
     }
+}
+
+/// Observer 4 has missed more than its master has in memory, and the only place in the queue for
+/// snapshots is taken.
+#[test]
+fn a_catch_up_from_the_log_waits_behind_no_snapshot() {
+    let setup = Setup {
+        observers: 3,
+        snapshot_every: 2000,
+        ..THREE
+    };
+    // With this seed, servers keep three transactions in memory.
+    let mut world = World::new(2, setup);
+    (world.steady, world.options.masters_from) = (true, Some(1));
+    world.options.max_snapshots = Some(1);
+    settle(&mut world);
+    let write = |world: &mut World| {
+        for _ in 0..20 {
+            world.propose(LEADER);
+            world.run_for(5);
+        }
+    };
+    write(&mut world);
+    world.stop(OBSERVER, false);
+    write(&mut world);
+    let new = ServerId(6);
+    world.empty_disk(new);
+    world.start(new);
+    let sends_tree = |it: &World| {
+        it.nodes[&FOLLOWER]
+            .snapshots
+            .iter()
+            .any(|it| it.is_for_learner())
+    };
+    assert!(world.run_until(world.now + 1000, sends_tree));
+    world.pause(new, 1500);
+    world.start(OBSERVER);
+    assert!(world.run_until(world.now + 300, |it| it.nodes[&OBSERVER].serving));
+    assert_eq!(world.peer(OBSERVER).observer_master(), Some(FOLLOWER));
+}
+
+#[test]
+fn an_observer_that_keeps_changing_its_master_keeps_no_dead_session() {
+    let mut world = story(2000);
+    rest(&mut world);
+    world.leave(0, false);
+    for _ in 0..20 {
+        world.run_for(400);
+        let master = world.peer(OBSERVER).observer_master();
+        world.cut(OBSERVER, master.unwrap_or(LEADER));
+    }
+    assert!(world.checkers.model.sessions.is_empty());
+}
+
+#[test]
+fn observers_stay_with_their_masters_while_the_leader_is_slow() {
+    let mut world = story(4000);
+    world.bandwidth.rates.insert(LEADER, 8000);
+    world.bandwidth.is_on = true;
+    let is_late = |it: &World| it.peer(OBSERVER).leader_heard_at().0 + 950 < it.now;
+    while !is_late(&world) {
+        world.propose(LEADER);
+        world.run_for(20);
+    }
+    assert!(!world.nodes[&OBSERVER].left.contains(&LeaveCause::Slow));
+    assert_eq!(observers_of_voters(&world), [3, 3, 0]);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use node_core::member::{ClientPolicy, SessionKind};
 use node_core::peer::cause::DropCause;
 use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::client::Request;
-use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, Packet};
+use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, Packet, Route};
 use node_core::replica::{acl, path};
 use node_core::zxid::{Epoch, ServerId, Zxid};
 
@@ -158,6 +158,7 @@ impl World {
             op: request.op() as i32,
             body: body.freeze(),
             auth: Some([acl::super_id()].into()),
+            route: Route::NONE,
         };
         self.send_packet(end, Packet::Request(request));
     }

@@ -68,6 +68,11 @@ pub(crate) struct World {
     /// True if servers keep hardly any transactions in memory, so that leaders often read their
     /// logs.
     keeps_little: bool,
+    /// The bytes that they keep then. So few are gone before they are on disk, and learners apply
+    /// commits before UPTODATE.
+    pub(crate) little_bytes: usize,
+    /// The most log that a learner gets instead of a snapshot.
+    pub(crate) diff_bytes: usize,
     pub(crate) config: QuorumConfig,
     /// Future events by time, in the order in which they were scheduled.
     events: BTreeMap<u64, VecDeque<Event>>,
@@ -156,6 +161,8 @@ impl World {
             setup,
             secret: seed.is_multiple_of(2).then(|| Secret::new("ours")),
             keeps_little: seed % 5 == 2,
+            little_bytes: 400,
+            diff_bytes: 8 << 10,
             config,
             events: BTreeMap::new(),
             spare: Vec::new(),
@@ -282,8 +289,7 @@ impl World {
         }
         if self.keeps_little {
             peer.keep_recent(3);
-            // So learners also apply commits before UPTODATE.
-            peer.limit_memory(400, None);
+            peer.limit_memory(self.little_bytes, None);
         }
         let snapshots = SnapshotSettings {
             transactions: self.setup.snapshot_every,

@@ -46,6 +46,9 @@ pub enum Extension {
     /// A learner tells with its digest when its tree has agreed with others, and what it has
     /// copied. No repair begins without that.
     Witnesses,
+    /// A learner's requests name their [route](super::quorum::Route), so it can keep its clients
+    /// when it comes back within an epoch.
+    Routes,
 }
 
 impl FeatureLevel {
@@ -54,7 +57,7 @@ impl FeatureLevel {
     /// The oldest set of extensions.
     pub const FIRST: Self = Self(1);
     /// All extensions that this release knows.
-    pub const LATEST: Self = Self(5);
+    pub const LATEST: Self = Self(6);
 
     /// True if both sides of a connection with this feature level know the extension.
     #[must_use]
@@ -72,6 +75,7 @@ impl FeatureLevel {
             Extension::Successor => 3,
             Extension::Alive | Extension::Health => 4,
             Extension::Witnesses => 5,
+            Extension::Routes => 6,
         };
         self.0 >= since
     }

@@ -6,6 +6,7 @@
 
 mod decoder;
 mod health;
+mod route;
 
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ use crate::record;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
 pub use decoder::{PacketDecoder, decode_packet};
 pub use health::Health;
+pub use route::Route;
 
 /// Apache's protocol version ("Zab 1.0", since 3.4).
 pub const PROTOCOL_VERSION: i32 = 0x10000;
@@ -183,6 +185,8 @@ pub struct ForwardedRequest {
     pub body: Bytes,
     /// The client's identities.
     pub auth: Option<Arc<[Id]>>,
+    /// Its way to the leader.
+    pub route: Route,
 }
 
 /// A message between leader and learner.
@@ -205,7 +209,7 @@ pub enum Packet {
         sessions: Option<Vec<SessionTimeout>>,
     },
     /// learner → leader: is this session still alive?
-    Revalidate(SessionTimeout),
+    Revalidate(SessionTimeout, Route),
     /// leader → learner: the answer to `Revalidate`.
     Revalidated {
         /// The session.
@@ -351,7 +355,7 @@ impl Packet {
     /// True if a learner forwards it for a client. On a busy leader, other packets overtake it.
     #[must_use]
     pub fn is_of_client(&self) -> bool {
-        matches!(self, Self::Request(_) | Self::Revalidate(_))
+        matches!(self, Self::Request(_) | Self::Revalidate(..))
     }
 
     /// The record for the wire.
@@ -366,7 +370,7 @@ impl Packet {
         match self {
             Self::Request(request) => QuorumPacket {
                 kind: kind::REQUEST,
-                zxid: NO_ZXID,
+                zxid: request.route.to_wire(),
                 data: Some(request_data(request)),
                 auth: request.auth.clone(),
             },
@@ -376,8 +380,8 @@ impl Packet {
             Self::Ping { zxid, sessions } => {
                 plain(kind::PING, *zxid, sessions.as_deref().map(sessions_data))
             }
-            Self::Revalidate(session) => {
-                plain(kind::REVALIDATE, NO_ZXID, Some(jute::encode(session)))
+            Self::Revalidate(it, route) => {
+                plain(kind::REVALIDATE, route.to_wire(), Some(jute::encode(it)))
             }
             Self::Revalidated { session, valid } => {
                 plain(kind::REVALIDATE, NO_ZXID, Some(pair(session, valid)))
@@ -446,7 +450,7 @@ impl Packet {
             Self::Proposal(proposal) => write_proposal(kind::PROPOSAL, proposal, out),
             Self::Inform(proposal) => write_proposal(kind::INFORM, proposal, out),
             Self::Request(request) => {
-                out.extend_from_slice(&bare(kind::REQUEST, NO_ZXID)[..12]);
+                out.extend_from_slice(&bare(kind::REQUEST, request.route.to_wire())[..12]);
                 write_frame(out, |out| write_request(request, out));
                 request.auth.write(out);
             }
@@ -473,6 +477,7 @@ impl Packet {
                     op,
                     body: input.rest(),
                     auth,
+                    route: Route::from_wire(zxid),
                 })
             }
             kind::PROPOSAL => Self::Proposal(proposal(zxid, bytes)?),
@@ -489,7 +494,7 @@ impl Packet {
                     valid: input.read()?,
                 }
             }
-            kind::REVALIDATE => Self::Revalidate(jute::decode(bytes)?),
+            kind::REVALIDATE => Self::Revalidate(jute::decode(bytes)?, Route::from_wire(zxid)),
             kind::SYNC => Self::Sync,
             kind::INFORM => Self::Inform(proposal(zxid, bytes)?),
             kind::COMMIT_AND_ACTIVATE => Self::CommitAndActivate {

@@ -170,6 +170,12 @@ pub(crate) struct Local {
     pub(crate) successor: Option<(ServerId, Time)>,
     /// See [`Peer::leader_heard_at`](crate::peer::Peer::leader_heard_at).
     pub(crate) leader_heard_at: Time,
+    /// An old lease says nothing about the connection before this time: it did not serve yet, or
+    /// this process stood still.
+    pub(crate) excused_until: Time,
+    /// The observer masters that it has left as slow and not used since, each with the time until
+    /// which it stays away.
+    pub(crate) slow_masters: BTreeMap<ServerId, Time>,
     /// Consecutive attempts to follow or lead that ended before this server could serve.
     pub(crate) setbacks: u32,
     /// The same, but connections that come up do not reset it, because a slow disk stays slow.
@@ -255,6 +261,8 @@ impl Local {
             avoided: BTreeMap::new(),
             successor: None,
             leader_heard_at: now,
+            excused_until: now,
+            slow_masters: BTreeMap::new(),
             setbacks: 0,
             slow_attempts: 0,
             has_served: false,

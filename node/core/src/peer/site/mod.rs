@@ -15,6 +15,13 @@ use bytes::Bytes;
 
 use crate::proto::CONFIG_NODE;
 use crate::proto::client::{OpCode, Request};
+use crate::proto::quorum::{ForwardedRequest, Route};
+
+/// True if home takes this request from a site. With a route, a site could pass for one of home's
+/// servers.
+pub(crate) fn may_request(request: &ForwardedRequest) -> bool {
+    request.route == Route::NONE && !changes_membership(request.op, &request.body)
+}
 
 /// True if a request could change the membership. That includes the node with its text, which a
 /// server reads when it starts.

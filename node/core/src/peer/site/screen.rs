@@ -1,11 +1,11 @@
 //! Keeps a site from being more than an observer. What passes here is treated like the input of any
 //! other observer.
 
-use super::changes_membership;
+use super::may_request;
 use crate::peer::cause::DropCause;
 use crate::peer::effect::{Effect, Input, LinkId};
 use crate::peer::local::{Context, Local};
-use crate::proto::quorum::Packet;
+use crate::proto::quorum::{Packet, Route};
 
 /// The input as the role is to get it, if at all.
 #[inline]
@@ -48,7 +48,8 @@ fn oversteps(local: &Local, packet: &Packet) -> bool {
         Packet::ObserverInfo { info, .. } => [local.configs.committed(), local.configs.last_seen()]
             .iter()
             .any(|it| it.member(info.id).is_some()),
-        Packet::Request(request) => changes_membership(request.op, &request.body),
+        Packet::Request(request) => !may_request(request),
+        Packet::Revalidate(_, route) => *route != Route::NONE,
         _ => false,
     }
 }

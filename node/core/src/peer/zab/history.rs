@@ -223,9 +223,14 @@ impl History {
         Some(proposal)
     }
 
+    /// Only the limit on bytes drops what is not on disk yet. While a transaction is in neither
+    /// place, a learner that lacks it needs a snapshot, and loses its clients.
     fn trim(&mut self) {
         while self.entries.len() > self.keep_count || self.bytes > self.keep_bytes {
-            let Some(first) = self.entries.pop_front_if(|p| p.zxid < self.applied) else {
+            let must_go = self.bytes > self.keep_bytes;
+            let may_go =
+                |p: &mut Proposal| p.zxid < self.applied && (must_go || p.zxid <= self.flushed);
+            let Some(first) = self.entries.pop_front_if(may_go) else {
                 return;
             };
             self.bytes -= first.data.len();

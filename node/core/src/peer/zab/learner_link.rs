@@ -35,6 +35,15 @@ pub(crate) enum LearnerState {
     Active,
 }
 
+/// The state of an [`Effect::CheckLog`](crate::peer::effect::Effect::CheckLog).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LogCheck {
+    Due,
+    /// It stays so if the log does not suffice.
+    Ordered,
+    Passed,
+}
+
 #[derive(Debug)]
 pub(crate) struct LearnerLink {
     pub(crate) id: ServerId,
@@ -58,6 +67,8 @@ pub(crate) struct LearnerLink {
     pub(crate) silent_at: Time,
     /// The last transaction that it had when it connected, if it has told that.
     pub(crate) last_txn: Option<TxnHeader>,
+    /// What is known of a DIFF from the log, while it is in the queue for snapshots.
+    pub(crate) log_check: LogCheck,
     /// Since when it gets a snapshot, or a long DIFF instead. It cannot answer pings until it has
     /// loaded that.
     pub(crate) snapshot_since: Option<Time>,
@@ -99,6 +110,7 @@ impl LearnerLink {
             state,
             silent_at,
             last_txn: None,
+            log_check: LogCheck::Due,
             snapshot_since: None,
             early_ack: None,
             silence: Silence::new(now),

@@ -6,6 +6,7 @@ use super::learner_link::{LearnerLink, LearnerState};
 use crate::peer::effect::{Effect, LinkId};
 use crate::peer::local::history_state::NO_HISTORY;
 use crate::peer::local::{Context, Local};
+use crate::peer::logged_diff::LoggedDiff;
 use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
@@ -218,20 +219,29 @@ fn send_snapshot(
         true => applied.max(start),
         false => applied,
     };
-    // Without the learner's last transaction, nothing would show that it has another history.
-    let last_txn = learner
-        .last_txn
-        .filter(|txn| txn.zxid == last_zxid && !cx.local.options.forces_snapshots);
-    let mut or_diff = last_txn.and_then(|txn| history.logged_diff(txn));
-    if let Some(diff) = &mut or_diff {
-        diff.is_streamed = learner.feature_level.has(Extension::Health) && applied > start;
-    }
     cx.effects.push(Effect::SendSnapshot {
         link,
         zxid,
-        or_diff: or_diff.map(Box::new),
+        or_diff: logged_diff(cx.local, learner, last_zxid),
     });
     applied
+}
+
+/// The DIFF that could stand in for a learner's snapshot, if the log has it.
+pub(crate) fn logged_diff(
+    local: &Local,
+    learner: &LearnerLink,
+    last_zxid: Zxid,
+) -> Option<Box<LoggedDiff>> {
+    // Without the learner's last transaction, nothing would show that it has another history.
+    let last_txn = learner
+        .last_txn
+        .filter(|txn| txn.zxid == last_zxid && !local.options.forces_snapshots)?;
+    let has_writes = local.history.applied() > local.current_epoch.start();
+    Some(Box::new(LoggedDiff {
+        is_streamed: learner.feature_level.has(Extension::Health) && has_writes,
+        ..local.history.logged_diff(last_txn)?
+    }))
 }
 
 #[cfg(test)]

@@ -129,7 +129,7 @@ mod tests {
     use bytes::BufMut;
 
     use super::*;
-    use crate::proto::quorum::ForwardedRequest;
+    use crate::proto::quorum::{ForwardedRequest, Route};
     use crate::zxid::SessionId;
 
     #[test]
@@ -147,6 +147,7 @@ mod tests {
                 op: 2,
                 body: Bytes::from_static(b"body"),
                 auth: (!name.is_empty()).then(|| [id].into()),
+                route: Route::NONE,
             });
             packet.encode(&mut input);
             assert_eq!(input, jute::encode(&packet.to_wire()));
@@ -167,6 +168,7 @@ mod tests {
             op: 2,
             body,
             auth,
+            route: Route::NONE,
         });
         let mut whole = BytesMut::new();
         packet.encode(&mut whole);

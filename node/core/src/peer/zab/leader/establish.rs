@@ -6,7 +6,7 @@ use crate::limits;
 use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Leave, LinkId, Notice, RoleInfo};
 use crate::peer::local::{Context, Local};
-use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
+use crate::peer::zab::learner_link::{LearnerLink, LearnerState, LogCheck};
 use crate::peer::zab::proposals::Proposals;
 use crate::peer::zab::snapshot_queue::SnapshotSlots;
 use crate::peer::zab::sync::{send_history, send_new_leader};
@@ -205,6 +205,14 @@ impl Leader {
         }
     }
 
+    /// Lets a learner pass the queue for snapshots.
+    pub(crate) fn log_suffices(&mut self, cx: &mut Context<'_>, link: LinkId) {
+        if let Some(learner) = self.learners.get_mut(&link) {
+            learner.log_check = LogCheck::Passed;
+            self.synchronize_waiting(cx);
+        }
+    }
+
     /// Sends a learner what it lacks, then NEWLEADER, unless it must queue for a snapshot. From
     /// then on it gets every new proposal.
     fn synchronize(
@@ -225,7 +233,7 @@ impl Leader {
         } else {
             history.last()
         };
-        if !slots.admit(cx, learner, (last_zxid, committed)) {
+        if !slots.admit(cx, (link, learner), (last_zxid, committed)) {
             return;
         }
         let give_up_at = cx.now.after(cx.local.timing.init_ms());

@@ -337,9 +337,13 @@ impl Leader {
                 Ok(())
             }
             // Only a learner that serves has clients. Their requests go to the member directly.
-            Packet::Revalidate(session) if learner.state == LearnerState::Active => {
+            Packet::Revalidate(session, route) if learner.state == LearnerState::Active => {
                 learner.note_revalidation(session.session, cx.local);
-                cx.effects.push(Notice::LearnerRevalidate { link, session });
+                cx.effects.push(Notice::LearnerRevalidate {
+                    link,
+                    session,
+                    route,
+                });
                 Ok(())
             }
             _ => self.drop_link(cx, link, DropCause::Protocol),

@@ -33,7 +33,7 @@ impl Learner {
             && at <= cx.now
         {
             self.dial(cx, new_link);
-        } else if self.search.probe_at <= cx.now {
+        } else if self.probe_at(cx.local) <= cx.now {
             self.probe(cx, new_link);
         }
         Ok(())

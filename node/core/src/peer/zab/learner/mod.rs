@@ -206,7 +206,7 @@ impl Learner {
     }
 
     pub(crate) fn next_deadline(&self, local: &Local) -> Time {
-        let due = self.silent_at(local).min(self.search.probe_at);
+        let due = self.silent_at(local).min(self.probe_at(local));
         match self.state {
             State::AwaitingRetry { at } => at.min(due),
             _ => due,

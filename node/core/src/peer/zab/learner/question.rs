@@ -15,7 +15,7 @@ use crate::peer::local::Context;
 use crate::proto::client::Request;
 use crate::proto::data::SessionTimeout;
 use crate::proto::feature_level::Extension;
-use crate::proto::quorum::{ForwardedRequest, Packet};
+use crate::proto::quorum::{ForwardedRequest, Packet, Route};
 use crate::zxid::{SessionId, Time, Zxid};
 
 /// No session has this id.
@@ -77,10 +77,13 @@ impl Learner {
         }
         self.question = Question::Asked(cx.now);
         let packet = match self.feature_level.has(Extension::ConfirmedAnswers) {
-            true => Packet::Revalidate(SessionTimeout {
-                session: NO_SESSION,
-                timeout_ms: 0,
-            }),
+            true => Packet::Revalidate(
+                SessionTimeout {
+                    session: NO_SESSION,
+                    timeout_ms: 0,
+                },
+                Route::NONE,
+            ),
             false => Packet::Request(failing_write()),
         };
         self.send(packet, cx.effects);
@@ -133,5 +136,6 @@ fn failing_write() -> ForwardedRequest {
         op: request.op() as i32,
         body: body.freeze(),
         auth: None,
+        route: Route::NONE,
     }
 }

@@ -1,8 +1,9 @@
 //! An observer's choice among the observer masters.
 //!
 //! Each observer has its own master without asking anybody: see [`own_master`]. If that one does
-//! not take it, it tries the followers, and then the leader. Later it moves to its own. That
-//! disconnects its clients, so it first asks on a second connection if it would be taken.
+//! not take it, it tries the followers, and then the leader. Later it moves to its own, and it moves
+//! away from one behind which it is [late](crate::peer::lag). Its clients wait during a move, so it
+//! first asks on a second connection if it would be taken.
 //!
 //! An empty observer gets the tree from a master, too, but does not serve there. Only the leader
 //! can confirm that a history is whole, so it goes on to the leader, which has no more to send than
@@ -27,7 +28,9 @@ pub(super) struct Search {
     /// The second connection, and the server at its other end.
     probe: Option<(LinkId, ServerId)>,
     /// When to look for a better server next.
-    pub(super) probe_at: Time,
+    probe_at: Time,
+    /// The same while it is late.
+    flee_at: Time,
 }
 
 impl Search {
@@ -46,6 +49,7 @@ impl Search {
             wants_tree: has_masters && is_empty && !local.is_standby(),
             probe: None,
             probe_at,
+            flee_at: since,
         }
     }
 
@@ -62,13 +66,16 @@ impl Search {
         if !wants_master || local.setbacks % 2 == 1 || self.since.after(search_ms) <= now {
             return None;
         }
-        let (all, rank) = (followers(local, leader), rank(local));
-        let is_up = |id: &ServerId| local.links.get(id) != Some(&false) && !local.avoids(now, *id);
+        let (all, place) = (followers(local, leader), place(local));
+        let is_up = |id: &ServerId| {
+            local.links.get(id) != Some(&false)
+                && !local.avoids(now, *id)
+                && !local.is_slow_master(now, *id)
+        };
         let up: Vec<_> = all.iter().copied().filter(is_up).collect();
         // Right after an election, its own master may need a moment until it serves.
         if self.since.after(search_ms / 2) <= now {
-            self.turns += 1;
-            return in_turn(&up, rank + self.turns);
+            return self.next_of(local, &up);
         }
         let own = own_master(local, leader);
         if own == leader && !self.wants_tree && local.setbacks == 0 {
@@ -76,7 +83,13 @@ impl Search {
         }
         Some(own)
             .filter(|id| *id != leader && is_up(id))
-            .or_else(|| in_turn(&up, rank.checked_div(all.len())?))
+            .or_else(|| in_turn(&up, place.checked_div(all.len())?))
+    }
+
+    /// The next of these followers to try.
+    fn next_of(&mut self, local: &Local, followers: &[ServerId]) -> Option<ServerId> {
+        self.turns += 1;
+        in_turn(followers, place(local) + self.turns)
     }
 
     pub(super) fn probed_by(&self, link: LinkId) -> Option<ServerId> {
@@ -91,33 +104,24 @@ impl Search {
 }
 
 impl Learner {
+    /// The time for the next [`probe`](Self::probe).
+    pub(super) fn probe_at(&self, local: &Local) -> Time {
+        let flee_at = local.late_from().max(self.search.flee_at);
+        match self.relay.is_some() && self.is_broadcasting() {
+            true => flee_at.min(self.search.probe_at),
+            false => self.search.probe_at,
+        }
+    }
+
     /// Calls a server that would be better than the present one, if there is one.
     pub(super) fn probe(&mut self, cx: &mut Context<'_>, new_link: LinkId) {
         self.search.close(cx.effects);
         self.search.probe = None;
-        if !self.is_broadcasting() || !may_use_relay(cx.local) || !prefers_master(cx.local) {
-            self.search.probe_at = cx.now.after(cx.local.timing.beat_ms());
-            return;
-        }
-        self.search.probe_at = cx.now.after(cx.local.timing.init_ms());
-        let (own, present) = (
-            own_master(cx.local, self.leader),
-            self.relay.unwrap_or(self.leader),
-        );
-        if own == present {
-            return;
-        }
-        // Any follower is better than the leader, so every second probe from there goes to one of
-        // them in turn.
-        let turns = self.search.turns;
-        self.search.turns += 1;
-        let other = in_turn(
-            &followers(cx.local, self.leader),
-            rank(cx.local) + turns / 2 + 1,
-        );
-        let better = other
-            .filter(|_| self.relay.is_none() && turns % 2 == 1)
-            .unwrap_or(own);
+        let better = match self.slow_master(cx) {
+            Some(slow) => Some(self.way_out(cx, slow)),
+            None => self.way_back(cx),
+        };
+        let Some(better) = better else { return };
         let link = match better == self.leader {
             true => new_link,
             false => new_link.relayed(),
@@ -127,6 +131,53 @@ impl Learner {
             leader: better,
             link,
         });
+    }
+
+    /// Its master, if it is late behind that.
+    fn slow_master(&self, cx: &Context<'_>) -> Option<ServerId> {
+        let is_late = self.is_broadcasting() && cx.local.late_from() <= cx.now;
+        self.relay.filter(|_| is_late)
+    }
+
+    /// The server to try in place of a slow master. The leader takes anybody, even if it is the slow
+    /// one. So it comes last, and there the search ends if this server's own link is to blame.
+    fn way_out(&mut self, cx: &Context<'_>, slow: ServerId) -> ServerId {
+        self.search.flee_at = cx.now.after(cx.local.timing.connect_ms);
+        self.search.probe_at = cx.now.after(cx.local.timing.init_ms());
+        let mut others = followers(cx.local, self.leader);
+        others.retain(|id| *id != slow && !cx.local.is_slow_master(cx.now, *id));
+        self.search
+            .next_of(cx.local, &others)
+            .unwrap_or(self.leader)
+    }
+
+    /// The server to try if this one does not learn from its own master.
+    fn way_back(&mut self, cx: &Context<'_>) -> Option<ServerId> {
+        let local = &*cx.local;
+        if !self.is_broadcasting() || !may_use_relay(local) || !prefers_master(local) {
+            self.search.probe_at = cx.now.after(local.timing.beat_ms());
+            return None;
+        }
+        self.search.probe_at = cx.now.after(local.timing.init_ms());
+        let own = own_master(local, self.leader);
+        if own == self.relay.unwrap_or(self.leader) {
+            return None;
+        }
+        // Any follower is better than the leader, so every second probe from there goes to one of
+        // them in turn.
+        let turns = self.search.turns;
+        self.search.turns += 1;
+        let other = in_turn(&followers(local, self.leader), place(local) + turns / 2 + 1);
+        let better = other
+            .filter(|_| self.relay.is_none() && turns % 2 == 1)
+            .unwrap_or(own);
+        // Only a move shows if a slow master has recovered, and the clients pay if it has not. That
+        // is worth it to relieve the leader, but not to even out the followers.
+        let is_suspect = match self.relay {
+            Some(_) => local.slow_masters.contains_key(&better),
+            None => local.is_slow_master(cx.now, better),
+        };
+        (!is_suspect).then_some(better)
     }
 
     /// Handles a packet on another connection than the one that this server learns from.
@@ -141,6 +192,11 @@ impl Learner {
                 // An observer opens its election connections only in an election, so what it knows
                 // of this one is outdated.
                 cx.local.links.retain(|id, is_up| *id != better || *is_up);
+                if let Some(slow) = self.slow_master(cx) {
+                    cx.local.note_slow_master(cx.now, slow);
+                    let why = format!("it lags behind observer master {slow}, and tries another");
+                    return Err(Leave::Look(LeaveCause::Slow, why));
+                }
                 let why = match better == self.leader {
                     true => "moves to the leader, to be its zone's observer master".into(),
                     false => format!("moves to observer master {better}"),
@@ -176,20 +232,20 @@ fn prefers_master(local: &Local) -> bool {
 }
 
 /// The server that this observer should learn from. The followers in its zone get the observers in
-/// turn, by the order of their ids.
+/// turn, by their [`place`].
 ///
 /// Suppose voters 1, 2 and 3 have a zone each, and 3 leads. Its zone has no follower, and its
 /// observers 6, 9 and 12 must neither burden the leader nor each fetch the writes from another
 /// zone. So 6 learns from the leader, and 9 and 12 learn from 6.
 fn own_master(local: &Local, leader: ServerId) -> ServerId {
-    let (all, rank) = (followers(local, leader), rank(local));
+    let (all, place) = (followers(local, leader), place(local));
     let is_near = |id: &ServerId| local.near_servers.contains(id);
     let near: Vec<_> = all.iter().copied().filter(is_near).collect();
     let first_near = observers(local).find(is_near);
     let near_observer = first_near.map(|id| if id == local.my_id { leader } else { id });
-    in_turn(&near, rank)
+    in_turn(&near, place)
         .or(near_observer)
-        .or_else(|| in_turn(&all, rank))
+        .or_else(|| in_turn(&all, place))
         .unwrap_or(leader)
 }
 
@@ -216,6 +272,12 @@ fn observers(local: &Local) -> impl Iterator<Item = ServerId> {
     let config = local.configs.committed();
     let ids = config.members().map(|(id, _)| id);
     ids.filter(|id| !config.is_voter(*id))
+}
+
+/// This observer's turn among the followers. It is its id, and not its rank, so that it stays when
+/// other observers come and go.
+fn place(local: &Local) -> usize {
+    local.my_id.0.unsigned_abs() as usize
 }
 
 /// The number of observers with a lower id.

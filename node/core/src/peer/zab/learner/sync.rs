@@ -295,6 +295,10 @@ impl Learner {
             return Ok(());
         }
         self.state = State::Broadcasting;
+        cx.local.excused_until = cx.now;
+        cx.local
+            .slow_masters
+            .retain(|id, _| Some(*id) != self.relay);
         #[cfg(feature = "mutants")]
         let applied = cx.local.history.applied();
         self.apply(cx);

@@ -6,7 +6,7 @@ use crate::peer::cause::DropCause;
 use crate::peer::effect::LinkId;
 use crate::peer::local::history_state::NO_HISTORY;
 use crate::peer::local::{Context, Local};
-use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
+use crate::peer::zab::learner_link::{LearnerLink, LearnerState, LogCheck};
 use crate::peer::zab::snapshot_queue::SnapshotSlots;
 use crate::peer::zab::sync::{ends_differently, send_history, send_new_leader, shared_end};
 use crate::proto::feature_level::Extension;
@@ -99,6 +99,14 @@ impl Relay {
         );
     }
 
+    /// Lets an observer pass the queue for snapshots.
+    pub(crate) fn log_suffices(&mut self, cx: &mut Context<'_>, link: LinkId) {
+        if let Some(observer) = self.observers.get_mut(&link) {
+            observer.learner.log_check = LogCheck::Passed;
+            self.synchronize_waiting(cx);
+        }
+    }
+
     /// Sends the history to the observers that wait for it, as far as the queue for snapshots
     /// allows.
     pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
@@ -120,7 +128,7 @@ impl Relay {
             // It has got a vote while it waited.
             if cx.local.configs.is_voter(learner.id) {
                 self.drop_link(link, DropCause::NeedsLeader, cx.effects);
-            } else if slots.admit(cx, learner, (last_zxid, committed)) {
+            } else if slots.admit(cx, (link, learner), (last_zxid, committed)) {
                 send_history(cx, link, learner, last_zxid, committed, learner.silent_at);
                 send_new_leader(cx, link, learner, &config);
             }
@@ -144,9 +152,11 @@ pub(super) fn awaits_history(learner: &LearnerLink, local: &Local) -> Option<Zxi
 }
 
 /// True if an observer can learn from this server. A voter needs the leader, and one that knows
-/// more needs another server.
+/// more needs another server. If this server is late itself, the observer would gain nothing. So
+/// nobody changes masters while the leader is slow.
 fn admits(cx: &mut Context<'_>, accepted: Epoch, info: &LearnerInfo) -> bool {
     can_be_master(cx.local)
+        && cx.now < cx.local.late_from()
         && info.id != cx.local.my_id
         && !cx.local.configs.is_voter(info.id)
         && accepted <= cx.local.current_epoch

@@ -125,8 +125,8 @@ impl Relay {
             (Some(LearnerState::Active), Packet::Request(it)) => {
                 self.ask(link, Forward::Request(it), cx.effects)
             }
-            (Some(LearnerState::Active), Packet::Revalidate(it)) => {
-                self.ask(link, Forward::Revalidate(it), cx.effects)
+            (Some(LearnerState::Active), Packet::Revalidate(it, route)) => {
+                self.ask(link, Forward::Revalidate(it, route), cx.effects)
             }
             (Some(_), Packet::Ping { sessions, .. }) => {
                 self.reported(cx, link, sessions.unwrap_or_default())

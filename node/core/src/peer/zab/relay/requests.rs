@@ -9,7 +9,7 @@ use crate::peer::local::Context;
 use crate::proto::client::OpCode;
 use crate::proto::data::SessionTimeout;
 use crate::proto::feature_level::Extension;
-use crate::proto::quorum::{Packet, Proposal};
+use crate::proto::quorum::{Packet, Proposal, Route};
 use crate::proto::txn::{Txn, TxnEntry};
 use crate::zxid::SessionId;
 
@@ -26,8 +26,8 @@ pub(super) struct Requests {
     /// The revalidations in flight. The leader answers those of one session in order.
     revalidations: VecDeque<(SessionId, Requester)>,
     /// The server of each session's last handshake. If a client moves from observer 4 to observer
-    /// 5, the leader cannot tell late writes of its old connection from those of the new one. So
-    /// the relay drops them.
+    /// 5, and they name no routes, the leader cannot tell late writes of its old connection from
+    /// those of the new one. So the relay drops them.
     owners: BTreeMap<SessionId, Requester>,
 }
 
@@ -36,7 +36,7 @@ impl Requests {
     /// client has left.
     fn note(&mut self, requester: Requester, forward: &Forward) -> bool {
         match forward {
-            Forward::Revalidate(wanted) => {
+            Forward::Revalidate(wanted, _) => {
                 self.revalidations.push_back((wanted.session, requester));
                 self.owners.insert(wanted.session, requester);
             }
@@ -44,6 +44,8 @@ impl Requests {
             Forward::Request(it) if it.op == OpCode::CreateSession as i32 => {
                 self.owners.entry(it.session).or_insert(requester);
             }
+            // The leader judges it. The server may have been with another master since the handshake.
+            Forward::Request(it) if it.route != Route::NONE => {}
             Forward::Request(it) => {
                 return self
                     .owners

@@ -1,5 +1,7 @@
 //! A hundred observers with `zookeeper-operator local`, TLS and kazoo.
 
+mod masters;
+
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command};

@@ -94,7 +94,12 @@ impl World {
             ("pods", "limits.memory", self.policies.memory, memory_of),
             (CLAIMS, CLAIMS, self.claims_quota.map(|it| it as u64), |_| 1),
         ];
-        let used = |of: Share| self.store.all(resource).map(|(_, it)| of(it)).sum();
+        // A pod counts only until its containers have ended.
+        let live = || {
+            let all = self.store.all(resource);
+            all.filter(|(_, it)| it["status"]["phase"] != "Succeeded")
+        };
+        let used = |of: Share| live().map(|(_, it)| of(it)).sum();
         all.into_iter()
             .filter(|(counted, ..)| *counted == resource)
             .filter_map(|(_, name, hard, of)| Some((name, hard?, used(of), of)))

@@ -78,8 +78,12 @@ impl World {
                 .count();
             let needed = match object["spec"]["minAvailable"].as_u64() {
                 Some(least) => least as usize,
+                // Kubernetes takes the expected number from the `scale` of the pods' owner.
                 None => {
-                    pods.len() - object["spec"]["maxUnavailable"].as_u64().unwrap_or(0) as usize
+                    let scale = self.ensemble_object().map(|it| &it["spec"]["observers"]);
+                    let expected = scale.and_then(|it| it["replicas"].as_u64());
+                    let most = object["spec"]["maxUnavailable"].as_u64();
+                    expected.unwrap_or(0).saturating_sub(most.unwrap_or(0)) as usize
                 }
             };
             if object["spec"]["unhealthyPodEvictionPolicy"] == "AlwaysAllow" && !ready(&pod) {

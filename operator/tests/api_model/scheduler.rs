@@ -84,7 +84,10 @@ impl World {
             ))
         };
         let role = pod["metadata"]["labels"][names::ROLE].as_str();
-        if cpu_of(pod) > self.free_cpu_milli || role.is_some_and(|it| self.no_room_for.contains(it))
+        let id = super::safety::member_of(pod);
+        if cpu_of(pod) > self.free_cpu_milli
+            || role.is_some_and(|it| self.no_room_for.contains(it))
+            || id.is_some_and(|id| self.fits_on_no_node.contains(&id.0))
         {
             return refused("Insufficient cpu");
         }

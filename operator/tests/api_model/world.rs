@@ -59,6 +59,8 @@ pub struct World {
     pub free_cpu_milli: u64,
     /// The roles whose new pods fit on no node.
     pub no_room_for: BTreeSet<&'static str>,
+    /// The members whose pods fit on no node.
+    pub fits_on_no_node: BTreeSet<u32>,
     /// True if the next volume for data comes with the files of another server.
     pub has_used_volume: bool,
     /// True if files are closed to other users than their owner.
@@ -172,6 +174,7 @@ impl World {
             refuses: None,
             free_cpu_milli: 8_000,
             no_room_for: BTreeSet::new(),
+            fits_on_no_node: BTreeSet::new(),
             has_used_volume: false,
             checks_owners: false,
             forbids: |_, _, _| false,

@@ -6,6 +6,7 @@
 
 use crate::api_model;
 
+mod addresses;
 mod budgets;
 mod careless;
 mod chance;

@@ -14,8 +14,8 @@ use operator::wanted::validate::validate;
 use serde_json::{Value, json};
 
 use super::api_model::{CUSTOM, Key, Shared, World, bytes};
-use super::modes;
 use super::process::{Operator, Watch};
+use super::{addresses, modes};
 
 /// Counts for the report.
 #[derive(Clone, Copy, Debug, Default)]
@@ -509,37 +509,7 @@ fn settled_shared(world: &World, cluster: &Cluster) -> Result<(), String> {
             return Err(format!("{resource} {name}: wanted {wanted}, there {there}"));
         }
     }
-    settled_addresses(world)
-}
-
-/// Checks that each address for clients leads to a pod, and that of a member to its own.
-fn settled_addresses(world: &World) -> Result<(), String> {
-    let services = world.store.all("services");
-    // The aliases of a take-over lead to the members by slices, whatever they select.
-    let mut services = services.filter(|(key, _)| !key.name.starts_with("zk"));
-    if let Some((key, _)) = services.find(|(key, _)| world.behind(&key.name).is_empty()) {
-        return Err(format!("Service {} leads nowhere", key.name));
-    }
-    let listed = world.store.get(&Key::new("configmaps", "ns", "demo"));
-    let listed = listed.map_err(|it| it.message)?["data"].clone();
-    let status = &world.ensemble_object().ok_or("there is no ensemble")?["status"];
-    if listed["connect"] != status["connectString"] {
-        return Err(format!(
-            "the status has {}, but the ConfigMap {listed}",
-            status["connectString"]
-        ));
-    }
-    let listed = listed.to_string();
-    for id in [Role::Voter, Role::Observer]
-        .map(|it| world.members(it))
-        .concat()
-    {
-        let name = format!("demo-{id}");
-        if world.behind(&name) != [name.clone()] || !listed.contains(&format!("{name}.ns.svc.")) {
-            return Err(format!("member {id} has no address of its own: {listed}"));
-        }
-    }
-    Ok(())
+    addresses::settled(world)
 }
 
 /// More passes than any change takes: half an hour of the model's time.

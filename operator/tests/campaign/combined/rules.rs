@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::ingredients::{CLAIMS, TREE_BYTES};
 use super::user::is_refused;
-use crate::api_model::{World, bytes, tree_limit};
+use crate::api_model::{World, bytes, condition_is, tree_limit};
 
 /// What the rules remember of earlier passes.
 #[derive(Default)]
@@ -55,6 +55,7 @@ impl Rules {
     pub fn check_still(&self, world: &World, status: &Status) -> Result<(), String> {
         harmless_changes_are_done(world, status)?;
         moves_need_no_expansion(status)?;
+        pending_observers_hold_up_no_drain(world, status)?;
         self.addresses_lead_to_voters(world)
     }
 
@@ -134,6 +135,29 @@ fn leavers_are_not_restarted(status: &Status, step: Option<&Step>) -> Result<(),
             "member {id} is restarted, though it is about to leave"
         )),
         false => Ok(()),
+    }
+}
+
+/// `once/absent_observers` has the other ways to be down, and what else must go on.
+fn pending_observers_hold_up_no_drain(world: &World, status: &Status) -> Result<(), String> {
+    let pods = world.store.all("pods");
+    let pods = pods.filter(|(_, it)| it["metadata"]["labels"][names::ROLE] == "observer");
+    let (pending, placed): (Vec<_>, Vec<_>) =
+        pods.partition(|(_, it)| it["spec"]["nodeName"].is_null());
+    let is_kept_up = status.leader.is_some()
+        && status.plan.last_error.is_none()
+        && !is_refused(status)
+        && status.summary.health != Health::Unknown
+        && world.spec()["updatePolicy"]["pause"] != true;
+    let is_well = |pod: &Value| {
+        condition_is(pod, "Ready", "True") && pod["metadata"]["deletionTimestamp"].is_null()
+    };
+    if !is_kept_up || pending.is_empty() || !placed.iter().all(|(_, it)| is_well(it)) {
+        return Ok(());
+    }
+    match placed.iter().find(|(key, _)| world.may_evict(key).is_err()) {
+        Some((key, _)) => Err(format!("a pending observer keeps {} in place", key.name)),
+        None => Ok(()),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Stories that are played once, most of them without crashes. Each checks something that a user
 //! sees: an object, the status, an event or a metric.
 
+mod absent_observers;
 mod addresses;
 mod backup;
 mod buckets;
@@ -20,6 +21,7 @@ mod rules;
 mod running_pods;
 mod seats;
 mod settings;
+mod shares;
 mod stopped_rollouts;
 mod storage;
 mod summaries;

@@ -54,7 +54,7 @@ impl Sim {
         fastest
     }
 
-    fn assert_each_pod_can_prove_the_names_that_lead_to_it(&self) {
+    pub(super) fn assert_each_pod_can_prove_the_names_that_lead_to_it(&self) {
         let files = self.certificates();
         let services = self.each("services", "/metadata/name");
         for service in services.iter().filter_map(Value::as_str) {

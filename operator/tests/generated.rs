@@ -135,6 +135,7 @@ const RECORDS: &[&str] = &[
     "members[].podUID",
     "members[].templateHash",
     "membership",
+    "observersBeforeUpdate",
     "operation.configVersionBefore",
     "progress",
     "rebalance.batchRounds",

@@ -82,6 +82,7 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
         member.stale_file |= facts.lack_secret.contains(id);
     }
     observed.set_address_roles(status.server_ids.as_ref());
+    observed.set_absent(status.observers_before_update.map(|it| it as usize));
     observed.is_calm = leader::is_calm(&observed, status, facts.now);
     observed.untried_roles = canary::untried_roles(cluster, status, &observed);
     observed.edited_fields = Working::edited_fields(status, cluster);

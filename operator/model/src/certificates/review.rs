@@ -8,7 +8,7 @@
 //! ```
 //!
 //! The phase is not recorded anywhere. It follows from what is stored and what the members report,
-//! so neither a restart of the operator nor a lost Secret can confuse it. A silent member holds a
+//! so neither a restart of the operator nor a lost Secret can confuse it. A silent voter holds a
 //! change up, and the old CA renews certificates meanwhile. Only a certificate that is about to
 //! expire, and that the old CA cannot renew, does not wait.
 
@@ -21,7 +21,7 @@ use super::member_services::MemberServices;
 use super::mint::backdating;
 use super::pem::{Certificate, Credential};
 use super::{Offer, Request, Store};
-use crate::membership::{Address, ServerId};
+use crate::membership::{Address, Role, ServerId};
 use crate::observed::certificates::{
     Awaited, CertStep, Certificates, Holder, Loaded, Phase, Source,
 };
@@ -42,9 +42,8 @@ pub fn review(
     services: &[String],
     now: Timestamp,
 ) -> Certificates {
-    let uses_tls =
-        |it: &Member| !it.retired && it.may_run() && it.stages.iter().any(|it| it.has_tls());
-    let users = observed.members.iter().filter(|(_, it)| uses_tls(it));
+    let members = observed.members.iter();
+    let users = members.filter(|(id, it)| must_confirm(it, observed.votes(**id)));
     let report = |id: &ServerId| reports.get(id).map_or(&[][..], Vec::as_slice);
     let holders = holders(cluster, store, observed, services);
     let mut cx = Review {
@@ -452,6 +451,17 @@ impl Review<'_> {
         let granted = span(leaf) - backdating(self.cluster, &leaf.certificate);
         granted.min(seconds(self.cluster.tls.certificate_lifetime))
     }
+}
+
+/// True if a change of the CA must wait for a member's report. A pod without a node has loaded
+/// nothing. No quorum needs an observer that is down, and it loads the current files when it is
+/// back. One that has just started, or whose pod is ready, may only have lost its answer.
+fn must_confirm(member: &Member, votes: bool) -> bool {
+    let uses_tls = member.may_run() && member.stages.iter().any(|it| it.has_tls());
+    let has_no_node = member.pod.name.is_some() && member.pod.node.is_none();
+    let may_serve = member.answer.is_some() || member.is_unheard() || member.pod.is_joining;
+    let is_needed = votes || member.role == Role::Voter;
+    !member.retired && uses_tls && (may_serve || is_needed && !has_no_node)
 }
 
 /// The holders that need a certificate. A member's names begin with its own host. Clients get none.

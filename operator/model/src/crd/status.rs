@@ -108,6 +108,11 @@ pub struct ZooKeeperEnsembleStatus {
     pub ready_voters: i32,
     /// Number of observers that serve.
     pub ready_observers: i32,
+    /// Number of observers that served when no update was under way. An update stops if it leaves
+    /// fewer, and does not wait for the others.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<i32>")]
+    pub observers_before_update: Option<u32>,
     /// Number of observers that exist (for `kubectl scale`).
     pub observers_replicas: i32,
     /// Label selector of the observers' pods (for `kubectl scale`).

@@ -12,6 +12,7 @@
 //! | [`Member::is_idle`] | has served nobody for a while | if it restarts out of turn |
 //! | [`Member::is_cut_off`] | is silent, as is its node | if it may serve though it seems idle |
 
+mod absence;
 mod addresses;
 pub mod backup;
 pub mod certificates;
@@ -169,6 +170,8 @@ pub struct Member {
     pub is_being_deleted: bool,
     /// Facts about its pod.
     pub pod: PodFacts,
+    /// True if it is an observer that nothing waits for, see [`Observed::is_absent`].
+    pub is_absent: bool,
     /// Why it does not run.
     pub trouble: Option<Trouble>,
     /// The cause and remedies of that trouble. [`Self::set_trouble`] sets both.
@@ -431,10 +434,11 @@ impl Observed {
         })
     }
 
-    /// True if all members of the membership are ready.
+    /// True if all members of the membership are ready, apart from absent observers.
     pub fn is_whole(&self) -> bool {
-        let committed = self.in_force();
-        committed.is_some_and(|committed| committed.servers.keys().all(|id| self.ready(*id)))
+        let is_fine = |id: &ServerId| self.ready(*id) || self.is_absent(*id);
+        self.in_force()
+            .is_some_and(|it| it.servers.keys().all(is_fine))
     }
 
     /// How many transactions a member is behind the leader, if known. A learner that has taken none
@@ -492,6 +496,7 @@ impl Member {
             replaced: false,
             is_being_deleted: false,
             pod: PodFacts::default(),
+            is_absent: false,
             trouble: None,
             advice: None,
             held: None,

@@ -26,6 +26,8 @@ pub struct PodFacts {
     /// waiting for its vote. Or its node has come back, or its last answer came, so recently that
     /// it may serve though nobody says so.
     pub is_joining: bool,
+    /// True if the API server has refused it, or its server has not run for minutes.
+    pub is_overdue: bool,
     /// True if it was deleted so recently that it may still shut down normally. Later it may be
     /// stuck, for example on its volume.
     pub is_just_deleted: bool,

@@ -106,7 +106,7 @@ fn on_canary<'a>(
         .members
         .iter()
         .map(|(id, it)| (*id, it))
-        .filter(|(id, it)| observed.keeps_data(*id) && !is_outdated(desired, it))
+        .filter(|(id, it)| observed.keeps_data(*id) && !it.is_absent && !is_outdated(desired, it))
         .filter(move |(_, it)| observed.untried_roles.contains(&it.role) || is_injected(it))
 }
 

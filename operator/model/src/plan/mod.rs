@@ -62,6 +62,7 @@ pub use forecast::carry_out;
 pub use leader::MOVE_REFUSED;
 pub use mode::Mode;
 pub use repair::Blocker;
+pub(crate) use rollout::observers_before_update;
 pub use rollout::{is_for_release, is_proven, stays_behind};
 pub use standby::site::SiteWait;
 pub use suspension::wants_shipper;
@@ -353,7 +354,11 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     if plan.next.is_some() || plan.waiting.is_some() {
         plan.blocked_by = advice::of_members(observed).map(|it| it.message).collect();
-        if let Some(awaited @ Awaited::CertManager(_)) = &observed.certificates.waits_for {
+        // Members load a renewed certificate within moments, but a new CA waits for them.
+        let certificates = &observed.certificates;
+        let matters =
+            |it: &&Awaited| certificates.phase.is_some() || !matches!(it, Awaited::Members(_));
+        if let Some(awaited) = certificates.waits_for.as_ref().filter(matters) {
             let reason = Reason::Certificates(awaited.clone());
             plan.blocked_by
                 .extend((plan.waiting.as_ref() != Some(&reason)).then(|| reason.to_string()));
@@ -592,6 +597,15 @@ fn grow_if(observed: &Observed, holds: impl Fn(&Member) -> bool) -> Verdict {
     match members.find(|(_, member)| small(member)) {
         Some((id, _)) => Verdict::Do(Step::GrowVolume { id: *id }),
         None => Verdict::Pass,
+    }
+}
+
+/// Waits for the members that are not ready, unless all of them are absent observers.
+fn rest_unless_absent(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let mut members = observed.members.iter();
+    match members.all(|(id, it)| it.retired || it.is_absent || observed.ready(*id)) {
+        true => Verdict::Pass,
+        false => rest(cluster, desired, observed),
     }
 }
 

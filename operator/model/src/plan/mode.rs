@@ -71,9 +71,10 @@ const NORMAL: &[Rule] = &[
     take_over::paced_rollout,     // members run with an old template
     repair::discard,              // replaced members have left their data
     super::grow,                  // volumes are too small
-    super::rest,                  // members are not ready
+    super::rest_unless_absent,    // members are not ready
     repair::rest,                 // a member needs help
     super::leader::rule,          // the manifest wants another leader
+    super::rest,                  // observers are absent
     repair::await_deletion,       // finalizers keep the claims of former members
     tls::rest,                    // certificates wait for others
     rollout::update_slot,         // only the operator's new release is missing

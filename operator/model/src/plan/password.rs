@@ -54,10 +54,10 @@ fn is_in_every_quorum(observed: &Observed, id: ServerId) -> bool {
 
 /// True if the next step towards the wanted membership is one that only the superuser may take.
 fn needs_password(cluster: &Cluster, desired: &Desired, observed: &Observed) -> bool {
-    matches!(
-        membership::rule(cluster, desired, observed),
-        Verdict::Do(
-            Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } | Step::Remove { .. }
-        )
-    )
+    match membership::rule(cluster, desired, observed) {
+        // Being rid of observers that serve nobody is not worth an outage.
+        Verdict::Do(Step::Remove { ids, .. }) => !ids.iter().all(|id| observed.is_absent(*id)),
+        Verdict::Do(Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. }) => true,
+        _ => false,
+    }
 }

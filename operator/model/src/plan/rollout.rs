@@ -16,6 +16,7 @@
 
 use super::canary::{self, is_outdated};
 use super::{Mode, Reason, Step, Verdict};
+use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{
     Canary, Instance, LAG_MAX, Member, Observed, Resize, TroubleKind, UpdateSlot,
@@ -173,6 +174,25 @@ pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
     })
 }
 
+/// The record from which [`Observed::is_absent`] follows. It stands still during an update, and
+/// while there is no leader to serve from.
+pub(crate) fn observers_before_update(
+    desired: &Desired,
+    observed: &Observed,
+    previous: &ZooKeeperEnsembleStatus,
+) -> Option<u32> {
+    let recorded = previous.observers_before_update;
+    // Release 0.5.0 kept no record, and the operator's upgrade is an update from its first pass on.
+    let mut observers = observed.with_role(Role::Observer);
+    let is_untouched = observers.all(|id| is_outdated(desired, &observed.members[&id]));
+    let served = previous.leader.filter(|_| is_untouched);
+    let recorded = recorded.or(served.map(|_| previous.ready_observers.cast_unsigned()));
+    match observed.in_force().is_some() && outdated(desired, observed).next().is_none() {
+        true => Some(observed.working_observers(recorded.unwrap_or(u32::MAX))),
+        false => recorded,
+    }
+}
+
 /// True if a member must not get the current template from a new pod or file, because another one
 /// has it and is not ready, or is a canary. A new member has nothing to lose, so it stays behind
 /// only once the other's trouble is known.
@@ -210,7 +230,7 @@ fn may_update(
     };
     safety::may_restart(observed, id, at_once)?;
     canary::check(desired, observed, id)?;
-    let fails = |it: &Member| serves_unready(it) && !is_outdated(desired, it);
+    let fails = |it: &Member| serves_unready(it) && !is_outdated(desired, it) && !it.is_absent;
     let failing: Vec<ServerId> = running(observed)
         .filter(|other| observed.members.get(other).is_some_and(fails))
         .collect();
@@ -224,7 +244,7 @@ fn may_update(
 /// True if a member's failure speaks against its template. An outgoing member may find no node only
 /// because of the volume that its successor will not have.
 fn tells_of_template(member: &Member) -> bool {
-    member.keeps_data() && (!member.is_outgoing() || member.pod.node.is_some())
+    member.keeps_data() && !member.is_absent && (!member.is_outgoing() || member.pod.node.is_some())
 }
 
 /// True if a member says that it serves, but its pod is not ready.

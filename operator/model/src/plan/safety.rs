@@ -64,7 +64,7 @@ pub fn may_restart(
         .filter(|(other, member)| {
             **other != id && !member.retired && committed.servers.contains_key(other)
         })
-        .filter(|(other, _)| !here(**other))
+        .filter(|(other, member)| !member.is_absent && !here(**other))
         .map(|(other, _)| *other)
         .collect();
     let observes = |id: &ServerId| committed.role(*id) == Some(Role::Observer);

@@ -27,8 +27,9 @@ pub(super) fn shift(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
         return Verdict::Pass;
     }
     let members = || observed.members.values().filter(|it| !it.retired);
+    // An absent observer is restarted with the stage that holds when it is back.
     let stages = members()
-        .filter(|it| it.may_run())
+        .filter(|it| it.may_run() && !it.is_absent)
         .flat_map(|it| &it.stages);
     let stages: Vec<TlsStage> = stages.copied().collect();
     let next = match stages.is_empty() {

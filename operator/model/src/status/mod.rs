@@ -26,7 +26,7 @@ use crate::observed::{Instance, Member, Observed, State, UpdateSlot, epoch};
 use crate::plan::recovery::copies::copies;
 use crate::plan::recovery::status as recovery;
 use crate::plan::standby::status as standby;
-use crate::plan::{Plan, Reason, Step, is_proven};
+use crate::plan::{Plan, Reason, Step, is_proven, observers_before_update};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 use crate::wanted::working::Working;
@@ -80,6 +80,7 @@ pub fn compute(
         config_version: config_version(observed),
         ready_voters: ready(observed, Role::Voter),
         ready_observers: ready(observed, Role::Observer),
+        observers_before_update: observers_before_update(desired, observed, previous),
         observers_replicas: observed.with_role(Role::Observer).count() as i32,
         observers_selector: Some(format!(
             "zookeeper.ensemble.dev/ensemble={},zookeeper.ensemble.dev/role=observer",

@@ -140,12 +140,12 @@ fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
     Some(advice.note(&hint))
 }
 
-/// True if voters are due for a restart that an absent member holds up. A pod gets a template as a
+/// True if voters are due for a restart that a missing member holds up. A pod gets a template as a
 /// whole, so more memory would wait with the other edit.
 fn awaits_rollout(observed: &Observed) -> bool {
     let members = || observed.members.iter().filter(|(_, it)| it.keeps_data());
     observed.edited_fields.iter().any(|it| *it != "resources")
-        && members().any(|(_, it)| !it.serves())
+        && members().any(|(_, it)| !it.serves() && !it.is_absent)
         && members().any(|(id, it)| {
             observed.votes(*id) && it.serves() && it.pod.resize == Resize::Impossible
         })

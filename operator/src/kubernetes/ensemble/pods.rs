@@ -100,6 +100,7 @@ impl Pods {
             // counts no crashes then.
             if health::elapsed(since, cx.now) >= START_WAIT {
                 member.served_outdated_at = None;
+                member.pod.is_overdue = true;
             }
         }
     }
@@ -345,7 +346,11 @@ impl Refused {
     /// Presents a member that is down for this reason as failed.
     fn mark(&self, member: &mut Member, now: Now) {
         let down = matches!(member.instance, Instance::New | Instance::Stopped);
-        if !down || member.pod.name.is_some() || now >= self.retry_at {
+        if !down || member.pod.name.is_some() {
+            return;
+        }
+        member.pod.is_overdue = true;
+        if now >= self.retry_at {
             return;
         }
         member.instance = Instance::Failed;

@@ -42,11 +42,12 @@ fn memory_and_volumes_grow_while_an_observer_has_no_room() {
             sim.edit(|spec| spec["resources"] = memory("256Mi"));
             sim.until("the voters have it", |it| it.voters_have("256Mi"))
                 .await?;
-            // A lower limit may kill a server, so it waits. The volumes do not wait behind it.
+            // A lower limit waits like a restart, and so not for this observer.
             sim.edit(|spec| spec["resources"] = memory("200Mi"));
             sim.edit(|spec| spec["storage"] = json!({"size": "20Gi"}));
             sim.steps(30).await?;
-            assert!(sim.voters_have("256Mi"));
+            sim.until("they have less", |it| it.voters_have("200Mi"))
+                .await?;
             assert_eq!(sim.each(CLAIMS, "/status/capacity/storage"), ["20Gi"; 4]);
             assert_eq!(sim.each("pods", "/metadata/uid")[..3], pods);
             Ok(())

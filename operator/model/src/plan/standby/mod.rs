@@ -214,7 +214,8 @@ fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let member = |id: &ServerId| observed.members.get(id);
     let stale = rollout::running(observed).filter(|id| member(id).is_some_and(|it| it.stale_file));
     let listed = || observed.initial.iter().flat_map(|it| it.servers.keys());
-    let is_spare = |id: &ServerId| listed().all(|other| other == id || observed.ready(*other));
+    let is_fine = |id: &ServerId| observed.ready(*id) || observed.is_absent(*id);
+    let is_spare = |id: &ServerId| listed().all(|other| other == id || is_fine(other));
     let mut due = rollout::due(desired, observed).chain(stale);
     let id = due.find(|id| member(id).is_some_and(Member::is_idle) || is_spare(id));
     let Some(id) = id else {

@@ -89,6 +89,9 @@ fn type_of(field: &Value) -> String {
         let choices: Vec<_> = choices.map(|it| format!("`{it}`")).collect();
         return choices.join(", ");
     }
+    if field["x-kubernetes-int-or-string"] == true {
+        return "number or percentage".into();
+    }
     match (field["minimum"].as_f64(), field["maximum"].as_f64()) {
         (Some(least), Some(most)) => format!("{least} to {most}"),
         _ => plain(&field["type"]),

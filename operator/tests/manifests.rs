@@ -51,7 +51,6 @@ fn only_defaults_that_the_first_release_knows_are_written() {
           whenDeleted: Retain
         updatePolicy:
           pause: false
-          maxObserversAtOnce: 1
         repair:
           replaceDamaged: true
         networkPolicy:
@@ -385,7 +384,10 @@ fn what_the_first_release_has_kept_can_be_read() {
         role(3),
         role(0)
     );
-    let manifest = spec("{config: {tickTime: 1000}, repair: {afterNodeLost: 90s}}");
+    // Kubernetes has stored that release's default in the object.
+    let manifest = spec(
+        "{config: {tickTime: 1000}, repair: {afterNodeLost: 90s}, updatePolicy: {maxObserversAtOnce: 1}}",
+    );
     let cluster = validate(&parse(&manifest).unwrap()).unwrap();
     let read = Cluster {
         name: cluster.name.clone(),
@@ -393,6 +395,36 @@ fn what_the_first_release_has_kept_can_be_read() {
         ..serde_json::from_str(&kept).unwrap()
     };
     assert_eq!(read, cluster);
+}
+
+#[test]
+fn a_share_is_a_number_or_a_percentage_and_is_kept_with_a_number_for_the_way_back() {
+    let read = |share: &str| {
+        let manifest = spec(&format!(
+            "{{updatePolicy: {{maxObserversAtOnce: {share}}}}}"
+        ));
+        parse(&manifest).and_then(|it| validate(&it))
+    };
+    for (share, sizes) in [
+        ("null", [1, 1, 8, 25]),
+        ("3", [1, 3, 3, 3]),
+        ("10%", [1, 1, 3, 10]),
+        ("100%", [1, 3, 29, 99]),
+    ] {
+        let cluster = read(share).unwrap();
+        assert_eq!(
+            [1, 4, 30, 100].map(|it| cluster.observers_at_once.of(it)),
+            sizes
+        );
+        let kept = serde_json::to_value(&cluster).unwrap();
+        assert!(kept["observersAtOnce"].as_u64() >= Some(1), "{kept}");
+        let back: Cluster = serde_json::from_value(kept).unwrap();
+        assert_eq!(back.observers_at_once, cluster.observers_at_once);
+    }
+    for wrong in ["0", "51", "0%", "101%", "'5'", "1.5", "half", "[1]"] {
+        let problems = read(wrong).unwrap_err();
+        assert_eq!(problems[0].path, "spec.updatePolicy.maxObserversAtOnce");
+    }
 }
 
 #[test]

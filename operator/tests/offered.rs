@@ -88,6 +88,8 @@ fn add_schema(path: &str, schema: &Value, all: &mut Vec<String>) {
         }
     } else if let Some(inner) = inner {
         add_schema(&format!("{path}[]"), inner, all);
+    } else if schema["x-kubernetes-int-or-string"] == true && schema["pattern"].is_string() {
+        all.extend(["integer", "string"].map(|kind| format!("{path} {kind}")));
     } else if let Some(values) = schema["enum"].as_array() {
         all.extend(values.iter().map(|value| match value {
             Value::Bool(_) => format!("{path} boolean"),

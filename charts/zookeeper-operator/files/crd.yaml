@@ -2101,7 +2101,8 @@ spec:
                       List the members' client addresses in `/zookeeper/config`. Curator then uses them in place
                       of the address that it was given. Defaults to false if there are `externalNames`, or if a
                       Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a new ensemble lists
-                      none, and one that lists some lists all.
+                      none, and one that lists some lists all. Beyond twelve members, one entry with the address
+                      of their Service stands for all observers.
                     nullable: true
                     type: boolean
                   client:
@@ -2585,17 +2586,20 @@ spec:
                 type: object
               updatePolicy:
                 default:
-                  maxObserversAtOnce: 1
                   pause: false
                 description: How changes are rolled out.
                 properties:
                   maxObserversAtOnce:
-                    default: 1
-                    description: How many observers may be restarted at a time. Voters always restart one by one.
-                    format: int32
+                    description: |-
+                      How many observers a rollout restarts, and drains evict, at a time: 1 to 50, or a percentage
+                      such as `10%`, which is rounded up. By default 25%. Observers that cannot start do not
+                      count. Voters always go one by one.
+                    maxLength: 4
                     maximum: 50.0
                     minimum: 1.0
-                    type: integer
+                    nullable: true
+                    pattern: ^(100|[1-9][0-9]?)%$
+                    x-kubernetes-int-or-string: true
                   minReadySeconds:
                     default: 30
                     description: |-
@@ -3478,7 +3482,7 @@ spec:
               connectString:
                 description: |-
                   The recommended connect string, which leads to every member. It is the `connect` of the
-                  ConfigMap.
+                  ConfigMap. With `local` it has the voters and the first observers, twelve members at most.
                 nullable: true
                 type: string
               copies:
@@ -4012,6 +4016,13 @@ spec:
               observedGeneration:
                 description: The generation of the spec that this status refers to.
                 format: int64
+                nullable: true
+                type: integer
+              observersBeforeUpdate:
+                description: |-
+                  Number of observers that served when no update was under way. An update stops if it leaves
+                  fewer, and does not wait for the others.
+                format: int32
                 nullable: true
                 type: integer
               observersReplicas:

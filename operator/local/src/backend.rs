@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use operator_model::crd::maintenance::REPLACE_FILE;
+use operator_model::crd::maintenance::{IntOrString, REPLACE_FILE};
 use operator_model::crd::spec::Retention;
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use operator_model::membership::{Address, Membership, Role, Server, ServerId, with_roles};
@@ -121,7 +121,10 @@ impl LocalBackend {
     /// Sets the object that the status belongs to.
     pub(crate) fn set_ensemble(&mut self, ensemble: &ZooKeeperEnsemble) {
         if self.ensemble.as_ref().map(|own| &own.metadata) != Some(&ensemble.metadata) {
-            self.ensemble = Some(ensemble.clone());
+            let stored = self.ensemble.insert(ensemble.clone());
+            // Release 0.5.0 would refuse the whole folder for a percentage.
+            let share = &mut stored.spec.update_policy.max_observers_at_once;
+            share.take_if(|it| matches!(it, IntOrString::String(_)));
         }
     }
 
@@ -576,13 +579,11 @@ impl Backend for LocalBackend {
             Step::Remove { ids, version } => {
                 self.reconfigure(observed, removal(ids, *version)).await
             }
-            Step::Stop { ids } => ids.iter().try_for_each(|id| {
-                self.member(*id)?.process.stop();
-                Ok(())
-            }),
-            Step::Restart { id } => {
-                self.member(*id)?.process.stop();
-                Ok(())
+            Step::Stop { .. } | Step::Restart { .. } | Step::RestartObservers { .. } => {
+                step.ends().iter().try_for_each(|id| {
+                    self.member(*id)?.process.stop();
+                    Ok(())
+                })
             }
             Step::MoveLeader { to } => {
                 let ways = observed.leader().and_then(|id| self.contacts().remove(&id));

@@ -117,13 +117,14 @@ fn a_single_voter_is_restarted_all_the_same() {
 fn observers_restart_together_as_far_as_the_manifest_allows() {
     let from = "observers: {replicas: 4}";
     let to = "observers: {replicas: 4, config: {maxClientCnxns: 0}}, updatePolicy: {maxObserversAtOnce: 2}";
-    let away = |count: u32| {
+    // This many have the new template, and the last of them have yet to come back.
+    let updated = |count: u32, away: u32| {
         move |world: &mut Observed| {
             for id in 4..4 + count {
                 let new = desired(&cluster(to));
                 let member = member(world, id);
                 member.template_hash = Some(new.observer.hash);
-                member.answer = None;
+                member.answer.take_if(|_| id >= 4 + count - away);
             }
         }
     };
@@ -132,13 +133,36 @@ fn observers_restart_together_as_far_as_the_manifest_allows() {
         change(&mut world);
         next(&to, &desired(&to), &world).to_string()
     };
-    assert_eq!(first(&away(0)), "restart member 4");
-    assert_eq!(first(&away(1)), "restart member 5");
-    expect!["cannot restart member 6 yet: members 4 and 5 are not serving"]
-        .assert_eq(&first(&away(2)));
+    assert_eq!(first(&updated(0, 0)), "restart member 4");
+    expect!["cannot restart member 5 yet: member 4 is not serving"]
+        .assert_eq(&first(&updated(1, 1)));
+    assert_eq!(first(&updated(1, 0)), "restart members 5 and 6");
+    assert_eq!(first(&updated(2, 1)), "restart member 6");
+    expect!["cannot restart member 7 yet: members 5 and 6 are not serving"]
+        .assert_eq(&first(&updated(3, 2)));
     // A voter that is down stops all of them.
     let voter = |world: &mut Observed| silence(1)(world);
     expect!["cannot restart member 4 yet: member 1 is not serving"].assert_eq(&first(&voter));
+}
+
+#[test]
+fn a_hundred_observers_restart_in_five_steps() {
+    check(
+        "observers: {replicas: 100}",
+        "observers: {replicas: 100, config: {maxClientCnxns: 0}}",
+        expect![[r#"
+        restart member 4
+        start member 4
+        restart members 5 to 29
+        start members 5 to 29
+        restart members 30 to 54
+        start members 30 to 54
+        restart members 55 to 79
+        start members 55 to 79
+        restart members 80 to 103
+        start members 80 to 103
+    "#]],
+    );
 }
 
 #[test]

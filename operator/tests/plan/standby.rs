@@ -257,3 +257,21 @@ fn mistakes_in_the_field_are_named() {
         );
     }
 }
+
+#[test]
+fn a_standbys_observers_restart_by_their_share() {
+    let from = format!("{FOLLOW}, observers: {{replicas: 5}}");
+    let to = format!("{FOLLOW}, observers: {{replicas: 5, config: {{maxClientCnxns: 0}}}}");
+    check(
+        &from,
+        &to,
+        expect![[r#"
+        restart member 54
+        start member 54
+        restart members 55 and 56
+        start members 55 and 56
+        restart members 57 and 58
+        start members 57 and 58
+    "#]],
+    );
+}

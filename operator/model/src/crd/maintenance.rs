@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::recovery::RecoverFrom;
 
+pub use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+
 /// How changes are rolled out.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -17,10 +19,13 @@ pub struct UpdatePolicy {
     #[serde(default)]
     pub pause: bool,
 
-    /// How many observers may be restarted at a time. Voters always restart one by one.
-    #[serde(default = "one")]
-    #[schemars(range(min = 1, max = 50))]
-    pub max_observers_at_once: i32,
+    /// How many observers a rollout restarts, and drains evict, at a time: 1 to 50, or a percentage
+    /// such as `10%`, which is rounded up. By default 25%. Observers that cannot start do not
+    /// count. Voters always go one by one.
+    // No default in the schema: it would be stored, and release 0.5.0 reads only a number here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "super::schema::share")]
+    pub max_observers_at_once: Option<IntOrString>,
 
     /// How long the first pod with a new image or new settings must stay ready before the next
     /// member gets them. A restarted container stops the rollout for ten times as long. 0 turns
@@ -67,7 +72,7 @@ impl Default for UpdatePolicy {
     fn default() -> Self {
         Self {
             pause: false,
-            max_observers_at_once: one(),
+            max_observers_at_once: None,
             min_ready_seconds: min_ready_seconds(),
         }
     }
@@ -90,10 +95,6 @@ pub(crate) fn min_ready_seconds() -> u32 {
 
 fn is_usual_wait(seconds: &u32) -> bool {
     *seconds == min_ready_seconds()
-}
-
-fn one() -> i32 {
-    1
 }
 
 fn yes() -> bool {

@@ -43,6 +43,14 @@ pub(super) fn size(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "string", "maxLength": 24, "pattern": "^[0-9]+(\\.[0-9]+)?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$" })
 }
 
+/// A number or a percentage. The bounds apply to the one, and the pattern to the other.
+pub(super) fn share(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({
+        "x-kubernetes-int-or-string": true,
+        "minimum": 1, "maximum": 50, "maxLength": 4, "pattern": "^(100|[1-9][0-9]?)%$"
+    })
+}
+
 /// Any object; its content is checked where it is used.
 pub(super) fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true })

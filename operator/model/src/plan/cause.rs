@@ -61,6 +61,7 @@ impl Cause {
         let restarts = |id: &ServerId| of_restart(cluster, desired, observed, *id);
         match step {
             Step::Restart { id } | Step::Resize { id } => restarts(id),
+            Step::RestartObservers { ids } => ids.iter().find_map(restarts),
             Step::MoveLeader { .. } if leader::is_requested(cluster, observed) => {
                 Some(Self::LeaderRequest)
             }

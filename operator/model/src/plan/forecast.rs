@@ -110,7 +110,7 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
         Step::Remove { ids, .. } => {
             reconfigure(world, |servers| servers.retain(|id, _| !ids.contains(id)))
         }
-        Step::Stop { ids } => change(world, ids, stop),
+        Step::Stop { ids } | Step::RestartObservers { ids } => change(world, ids, stop),
         Step::Restart { id } => change(world, &[*id], stop),
         Step::Retire { ids, data } => match data {
             Retention::Delete => world.members.retain(|id, _| !ids.contains(id)),

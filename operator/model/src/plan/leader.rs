@@ -15,7 +15,7 @@ pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdi
     let Some(leader) = observed.leader() else {
         return Verdict::Pass;
     };
-    let is_safe = safety::may_restart(observed, leader, cluster.observers_at_once);
+    let is_safe = safety::may_restart(observed, leader, 1);
     let step = match target(cluster, observed) {
         Some(Target::Anyone) => match successor(cluster, observed) {
             Some(to) if obstacle(observed, to).is_none() => Step::MoveLeader { to },

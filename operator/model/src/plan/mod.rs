@@ -36,6 +36,7 @@ mod steps;
 pub(crate) mod suspension;
 pub mod take_over;
 mod tls;
+mod waves;
 mod words;
 pub mod zones;
 
@@ -157,6 +158,11 @@ pub enum Step {
     Restart {
         /// The member to restart.
         id: ServerId,
+    },
+    /// The same for several observers at once.
+    RestartObservers {
+        /// The observers.
+        ids: Vec<ServerId>,
     },
     /// Let the leader hand over, without a restart.
     MoveLeader {

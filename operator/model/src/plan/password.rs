@@ -31,8 +31,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     let healthy = running(observed).filter(|id| observed.healthy(*id));
     let healthy = healthy.min_by_key(order);
     let spare = |id: &ServerId| {
-        safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
-            || safety::may_be_repaired(observed, *id)
+        safety::may_restart(observed, *id, 1).is_ok() || safety::may_be_repaired(observed, *id)
     };
     // A restart that stops the service must be needed now. The password may be accepted again, the
     // rejected change may be done, or it may wait for members that can be restarted instead.

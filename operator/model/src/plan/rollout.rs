@@ -1,7 +1,7 @@
-//! Restarts: observers first, then followers, and the leader last. One at a time, and only if the
-//! quorum can spare the member. If one does not come back, the rollout stops. A member that is
-//! known to serve nobody may be restarted at any time, except with a template that would keep the
-//! voters from electing a leader.
+//! Restarts: observers first, in [`waves`], then followers, and the leader last. Voters go one at a
+//! time, and only if the quorum can spare them. If a member does not come back, the rollout stops.
+//! A member that is known to serve nobody may be restarted at any time, except with a template that
+//! would keep the voters from electing a leader.
 //!
 //! For example, 1, 2 and 3 vote, 2 leads, and 4 observes. All four need a new image:
 //!
@@ -15,7 +15,7 @@
 //! kill its server, too. If no limit is lowered, [`super::growth`] comes first.
 
 use super::canary::{self, is_outdated};
-use super::{Mode, Reason, Step, Verdict};
+use super::{Mode, Reason, Step, Verdict, tls, waves};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{
@@ -115,21 +115,48 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     }
     let due = due(desired, observed).filter(|id| !waits_for_answer(desired, observed, *id));
     let due = due.filter(|id| !is_replaced_soon(cluster, observed, *id));
-    let Some(id) = due.min_by_key(|id| rank(observed, *id)) else {
+    let mut due = Vec::from_iter(due);
+    due.sort_by_cached_key(|id| rank(observed, *id));
+    let Some(&id) = due.first() else {
         return Verdict::Pass;
     };
     if waits_for_third_voter(cluster, observed, id) {
         return Verdict::Pass;
     }
     let step = update(observed, id);
-    match may_update(cluster, desired, observed, id) {
-        Ok(()) => Verdict::Do(step),
+    let allowed = may_update(cluster, desired, observed, id)
+        .and_then(|()| with_others(cluster, desired, observed, id, due.into_iter()));
+    match allowed {
+        Ok(step) => Verdict::Do(step),
         Err(why) => {
             let step = step.to_string();
             let wait = Verdict::Wait(Reason::Unsafe { step, why });
             restart_lagging(cluster, desired, observed).map_or(wait, Verdict::Do)
         }
     }
+}
+
+/// The update of a member. If that restarts an observer which takes clients, the step takes as many
+/// of the `due` ones as the share and the zones allow.
+pub(super) fn with_others(
+    cluster: &Cluster,
+    desired: &Desired,
+    observed: &Observed,
+    first: ServerId,
+    due: impl Iterator<Item = ServerId>,
+) -> Result<Step, Unsafe> {
+    let fits = |&id: &ServerId| {
+        observed.members[&id].role == Role::Observer
+            && !observed.votes(id)
+            && observed.ready(id)
+            && update(observed, id) == Step::Restart { id }
+            && !tls::lacks_certificate(desired, observed, id)
+    };
+    if !fits(&first) {
+        return Ok(update(observed, first));
+    }
+    let at_once = waves::at_once(cluster, desired, observed, first);
+    waves::next(observed, due.filter(fits), at_once)
 }
 
 /// True if a member's successor will get the template, which may not even fit the node of the old
@@ -224,10 +251,7 @@ fn may_update(
     observed: &Observed,
     id: ServerId,
 ) -> Result<(), Unsafe> {
-    let at_once = match canary::is_untried(desired, observed, id) {
-        true => 1,
-        false => cluster.observers_at_once,
-    };
+    let at_once = waves::at_once(cluster, desired, observed, id);
     safety::may_restart(observed, id, at_once)?;
     canary::check(desired, observed, id)?;
     let fails = |it: &Member| serves_unready(it) && !is_outdated(desired, it) && !it.is_absent;
@@ -309,8 +333,8 @@ pub(super) fn update_slot(_: &Cluster, desired: &Desired, observed: &Observed) -
 /// True if the step is a restart that only the operator's new release requires; other ensembles may
 /// have to wait for it.
 pub fn is_for_release(desired: &Desired, observed: &Observed, step: &Step) -> bool {
-    matches!(step, Step::Restart { id } if outdated(desired, observed).any(|other| other == *id)
-        && is_release_update(desired, observed, *id))
+    let is_for_it = |id| step.restarts().contains(&id) && is_release_update(desired, observed, id);
+    outdated(desired, observed).any(is_for_it)
 }
 
 /// True if only a new release of the operator has made a member outdated, and it has something to

@@ -36,7 +36,7 @@ pub enum Unsafe {
 ///
 /// Of three or more voters, the others must form a quorum. An ensemble of one or two voters cannot
 /// keep its quorum: a restart is allowed only while all voters are healthy, and interrupts service.
-/// The manifest says how many observers may be down at a time.
+/// An observer may go beside others, up to `observers_at_once` in all. Absent ones do not count.
 pub fn may_restart(
     observed: &Observed,
     id: ServerId,

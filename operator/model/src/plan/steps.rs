@@ -66,7 +66,7 @@ impl Step {
             Self::Remove { .. } => "RemoveFromEnsemble",
             Self::Stop { .. } => "StopMembers",
             Self::Retire { .. } => "RetireMember",
-            Self::Restart { .. } => "RestartMember",
+            Self::Restart { .. } | Self::RestartObservers { .. } => "RestartMember",
             Self::MoveLeader { .. } => "MoveLeader",
             Self::Resize { .. } => "ResizeMember",
             Self::Withdraw { .. } => "WithdrawMembers",
@@ -102,6 +102,7 @@ impl Step {
             | Self::Retire { ids, .. }
             | Self::Start { ids }
             | Self::Stop { ids }
+            | Self::RestartObservers { ids }
             | Self::Render { ids }
             | Self::Withdraw { ids }
             | Self::Join { ids, .. }
@@ -124,8 +125,16 @@ impl Step {
     /// The members whose servers it ends.
     pub fn ends(&self) -> &[ServerId] {
         match self {
-            Self::Restart { id } => std::slice::from_ref(id),
             Self::Stop { ids } => ids,
+            _ => self.restarts(),
+        }
+    }
+
+    /// The members that it restarts.
+    pub fn restarts(&self) -> &[ServerId] {
+        match self {
+            Self::Restart { id } => std::slice::from_ref(id),
+            Self::RestartObservers { ids } => ids,
             _ => &[],
         }
     }
@@ -141,10 +150,8 @@ impl Step {
 
     /// True if this step relies on the stored certificates, so that they must be read again first.
     pub fn needs_certificates(&self) -> bool {
-        matches!(
-            self,
-            Self::Certify(_) | Self::Shift(_) | Self::Start { .. } | Self::Restart { .. }
-        )
+        matches!(self, Self::Certify(_) | Self::Shift(_) | Self::Start { .. })
+            || !self.restarts().is_empty()
     }
 
     /// True if this step may cause a change of leader.
@@ -166,6 +173,7 @@ impl Step {
             | Self::Replace { .. }
             | Self::GrowVolume { .. }
             | Self::Render { .. }
+            | Self::RestartObservers { .. }
             | Self::Resize { .. }
             | Self::Withdraw { .. }
             | Self::Certify(_)
@@ -219,6 +227,7 @@ impl fmt::Display for Step {
                 }
             },
             Self::Restart { id } => write!(f, "restart member {id}"),
+            Self::RestartObservers { ids } => write!(f, "restart {}", members(ids)),
             Self::MoveLeader { to } => write!(f, "make member {to} the leader"),
             Self::Resize { id } => write!(f, "resize member {id} in place"),
             Self::Withdraw { ids } => write!(f, "take {} out of the Services", members(ids)),

@@ -256,7 +256,7 @@ fn reason_of_step(step: &Step, observed: &Observed) -> &'static str {
         | Step::Retire { .. } => "Scaling",
         Step::Certify(_) if !observed.was_led() => "Bootstrapping",
         Step::Certify(_) => "UpdatingCertificates",
-        Step::Shift(_) | Step::Withdraw { .. } => "Restarting",
+        Step::RestartObservers { .. } | Step::Shift(_) | Step::Withdraw { .. } => "Restarting",
         Step::MoveLeader { .. } => "MovingLeader",
         Step::Resize { .. } => "Resizing",
         Step::Seat(_) => "TakingOver",

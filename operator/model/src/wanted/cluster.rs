@@ -65,8 +65,9 @@ pub struct Cluster {
     pub restarted_at: Option<String>,
     /// True while no steps may be taken.
     pub paused: bool,
-    /// How many observers may be restarted at a time.
-    pub observers_at_once: usize,
+    /// How many observers may be restarted or evicted at a time.
+    #[serde(flatten)]
+    pub observers_at_once: Share,
     /// How long the first pod with a new template must stay ready.
     #[serde(default = "crate::crd::maintenance::min_ready_seconds")]
     pub min_ready_seconds: u32,
@@ -162,6 +163,26 @@ pub struct RoleSpec {
 }
 
 through_value!(RoleSpec);
+
+/// A number or a percentage of the observers. It is stored as two fields, because release 0.5.0
+/// needs a number under the first name.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Share {
+    /// The number; 1 beside a percentage.
+    #[serde(rename = "observersAtOnce")]
+    pub least: usize,
+    /// The percentage; 0 beside a number.
+    #[serde(rename = "observersAtOncePercent", default)]
+    pub percent: usize,
+}
+
+impl Share {
+    /// Its size among `count` observers. It is never all of several.
+    pub fn of(self, count: usize) -> usize {
+        let asked = self.least.max((count * self.percent).div_ceil(100));
+        asked.min(count.saturating_sub(1)).max(1)
+    }
+}
 
 /// The needs of clients outside the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

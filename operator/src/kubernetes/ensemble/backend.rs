@@ -93,8 +93,11 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         observed: &Observed,
         step: &Step,
     ) -> Result<(), BackendError> {
-        if let Step::Restart { id } = step {
+        let restarts = !step.restarts().is_empty();
+        for id in step.restarts() {
             boxed(|| self.memory.pods.check_restart(&self.cx, observed, *id)).await?;
+        }
+        if restarts {
             Box::pin(sasl::update(&self.cx)).await?;
         }
         self.tell_step(observed, step).await;
@@ -106,7 +109,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         let is_refused = taken.as_ref().is_err_and(refused);
         self.memory.volumes.refused = step.volume_request().filter(|_| is_refused);
         self.memory.certificates.has_failed = matches!(step, Step::Certify(_)) && taken.is_err();
-        if matches!(step, Step::Restart { .. }) {
+        if restarts {
             // Even after an error the pod may be ending.
             self.memory.password.restart_wait();
         }
@@ -151,13 +154,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         let (cx, memory) = (&self.cx, &mut *self.memory);
         match step {
             // The membership itself is already in the status.
-            Step::Bootstrap { voters, observers } => {
-                boxed(|| secrets::super_password(cx)).await?;
-                for (id, role) in with_roles(voters, observers) {
-                    boxed(|| claims::create(cx, id, role, true)).await?;
-                }
-                Ok(())
-            }
+            Step::Bootstrap { voters, observers } => boxed(|| found(cx, voters, observers)).await,
             Step::Start { ids } => {
                 let secrets =
                     boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
@@ -196,7 +193,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::GrowVolume { id } => boxed(|| claims::grow(cx, *id)).await,
             // Its file is rewritten when it starts. Until then the old file shows that this is
             // still to be done.
-            Step::Restart { id } => boxed(|| memory.pods.restart(cx, observed, *id)).await,
+            Step::Restart { .. } | Step::RestartObservers { .. } => {
+                boxed(|| memory.pods.restart(cx, observed, step.restarts())).await
+            }
             Step::MoveLeader { to } => boxed(|| self.move_leader(observed, *to)).await,
             Step::Resize { id } => {
                 let secrets =
@@ -326,6 +325,19 @@ impl<M: Members> KubernetesBackend<'_, M> {
         self.cx.fence.check("changing the membership")?;
         Ok(best.collect())
     }
+}
+
+/// Creates the superuser's password and the first members' claims.
+async fn found(
+    cx: &EnsembleApi<'_>,
+    voters: &[ServerId],
+    observers: &[ServerId],
+) -> Result<(), BackendError> {
+    boxed(|| secrets::super_password(cx)).await?;
+    for (id, role) in with_roles(voters, observers) {
+        boxed(|| claims::create(cx, id, role, true)).await?;
+    }
+    Ok(())
 }
 
 /// Sends the requests for each member. A failure does not hold up the others.

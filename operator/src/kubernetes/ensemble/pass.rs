@@ -29,7 +29,7 @@ use crate::kubernetes::take_over::deletion;
 use crate::membership::ServerId;
 use crate::monitor::board::Figures;
 use crate::observed::Observed;
-use crate::plan::{Plan, Reason, Step, next};
+use crate::plan::{Plan, Reason, next};
 use crate::reconcile;
 use crate::status::{INVALID_SPEC, Now, blocked};
 use crate::wanted::cluster::Cluster;
@@ -56,7 +56,7 @@ pub struct Outcome {
 impl Outcome {
     /// True if a member was to be restarted and could not be.
     fn kept_a_member(&self) -> bool {
-        let restarts = matches!(self.plan.next, Some(Step::Restart { .. }));
+        let restarts = self.plan.next.iter().any(|it| !it.restarts().is_empty());
         restarts && matches!(self.done, Some(Err(_)))
     }
 }

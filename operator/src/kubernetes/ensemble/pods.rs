@@ -307,15 +307,17 @@ impl Pods {
         }
     }
 
-    /// Ends a pod, so that the next one gets the current template.
+    /// Ends pods, so that the next ones get the current template.
     pub(crate) async fn restart(
         &mut self,
         cx: &EnsembleApi<'_>,
         observed: &Observed,
-        id: ServerId,
+        ids: &[ServerId],
     ) -> Result<(), BackendError> {
-        end(cx, observed, id).await?;
-        self.updating.insert(id);
+        for id in ids {
+            end(cx, observed, *id).await?;
+            self.updating.insert(*id);
+        }
         Ok(())
     }
 

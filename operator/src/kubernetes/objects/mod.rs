@@ -334,9 +334,9 @@ impl Scope<'_> {
         });
         let of_observers = (enabled && wants_observers(self.cluster, observed)).then(|| {
             let spec = PodDisruptionBudgetSpec {
-                max_unavailable: Some(IntOrString::Int(1)),
+                max_unavailable: Some(IntOrString::Int(observers_to_spare(self.cluster, observed))),
                 selector: Some(names::label_selector(name, Some(Role::Observer))),
-                // An observer that does not serve protects nothing, and must not hold up a drain.
+                // An observer that does not serve protects nothing, so it may always be evicted.
                 unhealthy_pod_eviction_policy: Some("AlwaysAllow".into()),
                 ..PodDisruptionBudgetSpec::default()
             };
@@ -444,6 +444,22 @@ fn operator_pods(settings: &Settings) -> NetworkPolicyPeer {
         }),
         ip_block: None,
     }
+}
+
+/// The observers' `maxUnavailable`. Kubernetes counts every wanted observer that is not ready
+/// against it. So those that cannot start are added to the share: otherwise one that an eviction
+/// has left without a node would hold up the rest of that same drain.
+fn observers_to_spare(cluster: &Cluster, observed: &Observed) -> i32 {
+    let observers = observed.with_role(Role::Observer);
+    let working = observers
+        .filter(|id| !observed.members[id].is_stuck())
+        .count();
+    // Without any there is nothing to free, and the budget must be right when the first ones come.
+    let missing = match working {
+        0 => 0,
+        _ => cluster.observers.replicas.saturating_sub(working),
+    };
+    i32::try_from(cluster.observers_at_once.of(working) + missing).unwrap_or(i32::MAX)
 }
 
 /// True if observers are wanted, or if some still exist.

@@ -74,8 +74,8 @@ impl UpdateSlots {
             return UpdateSlot::Behind(taken.iter().map(ToString::to_string).collect());
         }
         // A member that is sick already may never be ready, and the slot would stay taken.
-        let member = next.and_then(plan::Step::member);
-        if !member.is_some_and(|id| observed.ready(id)) {
+        let mut members = next.iter().flat_map(|it| it.restarts());
+        if !members.any(|id| observed.ready(*id)) {
             return UpdateSlot::NotNeeded;
         }
         taken.insert(key);

@@ -126,15 +126,13 @@ fn verdict_has_advice(status: &Status) -> Result<(), String> {
 
 /// One that serves nobody has nothing to lose.
 fn leavers_are_not_restarted(status: &Status, step: Option<&Step>) -> Result<(), String> {
-    let Some(Step::Restart { id, .. }) = step else {
-        return Ok(());
-    };
-    let leaves = |it: &MemberStatus| it.id == id.0 && it.outgoing.is_some() && it.zxid.is_some();
-    match status.members.iter().any(leaves) {
-        true => Err(format!(
+    let restarts = |id| step.is_some_and(|it| it.restarts().iter().any(|it| it.0 == id));
+    let leaves = |it: &&MemberStatus| restarts(it.id) && it.outgoing.is_some() && it.zxid.is_some();
+    match status.members.iter().find(leaves) {
+        Some(MemberStatus { id, .. }) => Err(format!(
             "member {id} is restarted, though it is about to leave"
         )),
-        false => Ok(()),
+        None => Ok(()),
     }
 }
 

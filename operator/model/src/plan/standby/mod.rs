@@ -209,8 +209,9 @@ fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     step.map_or(Verdict::Pass, Verdict::Do)
 }
 
-/// Restarts outdated members: one at a time, except for those that serve nobody.
-fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+/// Restarts outdated members: observers in waves, and voters one at a time, except for those that
+/// serve nobody.
+fn restart(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let member = |id: &ServerId| observed.members.get(id);
     let stale = rollout::running(observed).filter(|id| member(id).is_some_and(|it| it.stale_file));
     let listed = || observed.initial.iter().flat_map(|it| it.servers.keys());
@@ -227,7 +228,12 @@ fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
             step: step.to_string(),
             why,
         }),
-        _ => Verdict::Do(step),
+        _ => {
+            let due = rollout::due(desired, observed);
+            let wave = rollout::with_others(cluster, desired, observed, id, due);
+            // If only its file is stale, it is in no wave.
+            Verdict::Do(wave.unwrap_or(step))
+        }
     }
 }
 

@@ -145,6 +145,7 @@ pub(super) fn end(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
 pub(super) fn paced_rollout(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     match rollout::rule(cluster, desired, observed) {
         Verdict::Do(step @ Step::Restart { id }) => after_dns(observed, Some(id), step),
+        Verdict::Do(step @ Step::RestartObservers { .. }) => after_dns(observed, None, step),
         verdict => verdict,
     }
 }

@@ -24,6 +24,7 @@ use std::fmt;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::Value;
 
 use crate::crd::access::{ServiceKind, ServicesSpec};
@@ -32,7 +33,7 @@ use crate::crd::spec::{RoleStorageSpec, ZooKeeperEnsembleSpec};
 use crate::crd::{API_VERSION, KIND, Setting, ZooKeeperEnsemble, spec_schema};
 use crate::membership::SERVER_ID_MAX;
 use crate::membership::ServerId;
-use crate::wanted::cluster::{Cluster, NAME_MAX, RoleSpec};
+use crate::wanted::cluster::{Cluster, NAME_MAX, RoleSpec, Share};
 
 pub use backup::backup_on_kubernetes;
 pub use config::keys_yaml;
@@ -121,6 +122,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     let take_over = take_over::check(ensemble, &mut problems);
     let tls = tls::check(spec, &mut problems);
     let outside = clients::check(spec, &mut problems);
+    let observers_at_once = share(spec, &mut problems);
     if !problems.is_empty() {
         problems.dedup();
         return Err(problems);
@@ -143,9 +145,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         annotations: spec.annotations.clone(),
         restarted_at: spec.restarted_at.clone(),
         paused: spec.update_policy.pause,
-        observers_at_once: usize::try_from(spec.update_policy.max_observers_at_once)
-            .unwrap_or(1)
-            .max(1),
+        observers_at_once,
         min_ready_seconds: spec.update_policy.min_ready_seconds,
         replace_damaged: spec.repair.replace_damaged,
         after_node_lost,
@@ -170,6 +170,27 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         preferred_leader_zone: spec.preferred_leader_zone.clone(),
         suspended: spec.suspended,
     })
+}
+
+fn share(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) -> Share {
+    let (least, percent) = match &spec.update_policy.max_observers_at_once {
+        None => (1, DEFAULT_PERCENT),
+        Some(IntOrString::Int(count)) => (usize::try_from(*count).unwrap_or(1).max(1), 0),
+        Some(IntOrString::String(text)) => {
+            let percent = text.strip_suffix('%').and_then(|it| it.parse().ok());
+            let percent = percent.filter(|it| (1..=100).contains(it));
+            if percent.is_none() {
+                let message =
+                    format!("{text:?} is neither a number nor a percentage from 1% to 100%");
+                problems.push(Problem::new(
+                    "spec.updatePolicy.maxObserversAtOnce",
+                    message,
+                ));
+            }
+            (1, percent.unwrap_or(0))
+        }
+    };
+    Share { least, percent }
 }
 
 /// The settings of the voters, and those of the observers.
@@ -404,3 +425,7 @@ impl fmt::Display for Problem {
 }
 
 type Config = BTreeMap<String, Setting>;
+
+/// As for a Deployment. A rollout then takes about five rounds, whatever the number of observers,
+/// and up to four observers go one by one.
+const DEFAULT_PERCENT: usize = 25;

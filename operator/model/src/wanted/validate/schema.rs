@@ -8,7 +8,10 @@ use super::Problem;
 
 /// Checks a value and everything in it.
 pub(super) fn check(value: &Value, schema: &Value, path: &str, problems: &mut Vec<Problem>) {
-    if value.is_null() && (schema["nullable"] == true || schema.get("default").is_some()) {
+    let is_share = schema["x-kubernetes-int-or-string"] == true;
+    if value.is_null()
+        && (schema["nullable"] == true || schema.get("default").is_some() || is_share)
+    {
         return;
     }
     match schema["type"].as_str() {
@@ -34,7 +37,10 @@ pub(super) fn check(value: &Value, schema: &Value, path: &str, problems: &mut Ve
             wrong_type(value, "true or false", path, problems)
         }
         Some("string") => check_string(value, schema, path, problems),
-        // Only the settings of zoo.cfg have no type.
+        None if is_share && !value.is_string() => {
+            check_integer(value, schema, path, problems);
+        }
+        // Apart from those, only the settings of zoo.cfg have no type.
         None => check_setting(value, path, problems),
         _ => {}
     }

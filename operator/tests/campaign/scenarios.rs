@@ -94,6 +94,7 @@ pub fn all() -> Vec<Scenario> {
         moves(),
         policies::all(),
         super::moves::all(),
+        crowds(),
     ]
     .concat()
 }
@@ -155,6 +156,30 @@ fn moves() -> Vec<Scenario> {
     };
     let phases = vec![converge("to a follower", to_follower)];
     vec![scenario("the leader is moved", spec(3, 1), phases)]
+}
+
+fn crowds() -> Vec<Scenario> {
+    let phases = vec![
+        then(
+            "more than a quota admits",
+            |world| {
+                world.quota = Some(8);
+                observers(world, 6);
+            },
+            Then::Say("exceeded quota"),
+        ),
+        then(
+            "a new image",
+            |world| world.edit_spec(|spec| spec["image"] = json!("node:2")),
+            Then::Say("restart members"),
+        ),
+        converge("as many as fit", |world| observers(world, 5)),
+    ];
+    vec![scenario(
+        "a share restarts beside a refused observer",
+        spec(3, 5),
+        phases,
+    )]
 }
 
 fn lives() -> Vec<Scenario> {

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use super::canary::is_outdated;
-use super::{Mode, Plan, Step, leader, suspension};
+use super::{Mode, Plan, Step, leader, room, suspension};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Member, Observed, Outgoing, Unrecoverable};
 use crate::wanted::cluster::Cluster;
@@ -41,6 +41,8 @@ pub enum Cause {
     RestoredCopy,
     /// The member waits for a volume that the manifest no longer asks for.
     WrongVolume,
+    /// A pending observer would take the room that a voter needs for its next pod.
+    RoomForVoter,
     /// The manifest asks for a suspension.
     Suspension,
     /// A new history begins.
@@ -126,6 +128,7 @@ impl Cause {
             Self::NoVolume => "NoVolume",
             Self::RestoredCopy => "RestoredCopy",
             Self::WrongVolume => "WrongVolume",
+            Self::RoomForVoter => "RoomForVoter",
             Self::Suspension => "Suspension",
             Self::Recovery => "Recovery",
             Self::TakeOver => "TakeOver",
@@ -162,6 +165,7 @@ impl fmt::Display for Cause {
             Self::NoVolume => f.write_str("it has no volume of this ensemble"),
             Self::RestoredCopy => f.write_str("its volume is a copy, which may lack writes"),
             Self::WrongVolume => f.write_str("spec.storage asks for another volume by now"),
+            Self::RoomForVoter => f.write_str("it is pending, and would take a voter's room"),
             Self::Suspension => f.write_str("spec.suspended is set"),
             Self::Recovery => f.write_str("a recovery begins a new history"),
             Self::TakeOver => f.write_str("spec.takeOver asks for it"),
@@ -233,6 +237,7 @@ fn of_departure(cluster: &Cluster, observed: &Observed, id: ServerId) -> Cause {
     let Some(member) = observed.members.get(&id) else {
         return Cause::NoVolume;
     };
+    let is_listed = observed.known().is_some_and(|it| it.role(id).is_some());
     match (Mode::of(cluster, observed), member.outgoing) {
         (Mode::Recovering, _) => Cause::Recovery,
         _ if observed.recovery.is_former(id) => Cause::Recovery,
@@ -240,6 +245,7 @@ fn of_departure(cluster: &Cluster, observed: &Observed, id: ServerId) -> Cause {
         (Mode::Normal, Some(why)) => Cause::Replacement(id, why),
         _ if member.replaced || member.unrecoverable.is_some() => Cause::DataLost,
         _ if member.restored => Cause::RestoredCopy,
+        _ if is_listed && room::gives_way(observed, id) => Cause::RoomForVoter,
         (Mode::TakingOver(_), _) => Cause::TakeOver,
         (Mode::Normal | Mode::Standby, _) => Cause::Surplus(member.role),
     }

@@ -30,6 +30,7 @@ pub(crate) mod recovery;
 mod repair;
 mod replacement;
 mod rollout;
+mod room;
 pub mod safety;
 pub(crate) mod standby;
 mod steps;
@@ -525,6 +526,7 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         _ if member.retired || member.lost_its_volume() => false,
         _ if observed.recovery.is_former(**id) => false,
         _ if tls::lacks_certificate(desired, observed, **id) => false,
+        _ if room::gives_way(observed, **id) => false,
         Instance::New if recovery::is_first_voter(observed, **id) => true,
         Instance::New => belongs(**id) || (member.founder && founds(**id)),
         Instance::Stopped if member.restored => {
@@ -554,11 +556,13 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
 
 /// Deletes pods that have found no node and must not run any more. Such a pod does not keep its
 /// claim from being deleted, and would start with the next claim of that name, even with a copy
-/// from a backup. No quorum relies on it.
+/// from a backup. No quorum relies on it. Those that [give way](room) to a voter go, too.
 fn stop_unscheduled(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let unwanted = observed.members.iter().filter(|(_, member)| {
+    let unwanted = observed.members.iter().filter(|(id, member)| {
         let has_no_node = member.pod.name.is_some() && member.pod.node.is_none();
-        member.instance == Instance::Failed && has_no_node && (member.retired || member.restored)
+        member.instance == Instance::Failed
+            && has_no_node
+            && (member.retired || member.restored || room::gives_way(observed, **id))
     });
     for_all(unwanted, |ids| Verdict::Do(Step::Stop { ids }))
 }

@@ -233,7 +233,8 @@ fn check_room(quota: &Quota, needed: &Amounts, freed: &Amounts) -> Result<(), Ap
     })
 }
 
-async fn list_quotas(cx: &EnsembleApi<'_>) -> Result<Vec<Quota>, ApiError> {
+/// The quotas that count all pods.
+pub(super) async fn list_quotas(cx: &EnsembleApi<'_>) -> Result<Vec<Quota>, ApiError> {
     match call(
         "listing the quotas",
         cx.api::<ResourceQuota>().list(&ListParams::default()),

@@ -21,6 +21,7 @@ mod ownership;
 pub mod pass;
 pub(super) mod password;
 mod pods;
+mod room;
 pub mod shared;
 pub(super) mod status;
 mod stopping;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
 
-use super::admission;
 use super::stopping::{delete, end};
+use super::{admission, room};
 use crate::advice::Advice;
 use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ensemble::EnsembleApi;
@@ -59,6 +59,8 @@ struct Refused {
     words: String,
     /// The template that the pod was made from.
     template_hash: String,
+    /// True if it is a voter's, and fits into the quota once observers have given way.
+    displaces: bool,
     /// When to try again.
     retry_at: Now,
 }
@@ -118,14 +120,22 @@ impl Pods {
         let (instead, mut outcome) = (instead.as_deref(), Ok(()));
         let mut created = Vec::new();
         // If a quota has room for only some, voters get it.
-        let (voters, others): (Vec<&ServerId>, Vec<_>) =
-            ids.iter().partition(|id| observed.votes(**id));
-        for id in voters.into_iter().chain(others) {
-            let started = match self
-                .voter_without_room(observed)
-                .filter(|_| !observed.votes(*id))
-            {
-                Some((voter, _)) => Err(BackendError::Refused(format!(
+        let is_voter = |id: &ServerId| {
+            observed.votes(*id)
+                || observed
+                    .members
+                    .get(id)
+                    .is_some_and(|it| it.role == Role::Voter)
+        };
+        let mut ids = ids.to_vec();
+        ids.sort_by_key(|id| (!observed.votes(*id), !is_voter(id)));
+        for id in &ids {
+            let goes_first = |(voter, _): &(ServerId, _)| {
+                !observed.votes(*id) && (observed.votes(*voter) || !is_voter(id))
+            };
+            let first = self.crowded_out(observed).find(goes_first);
+            let mut started = match first.map(|(voter, _)| voter) {
+                Some(voter) => Err(BackendError::Refused(format!(
                     "member {id} waits until the quota has room for member {voter}, which votes"
                 ))),
                 None => {
@@ -136,12 +146,18 @@ impl Pods {
             if let (Err(error), Some(member)) = (&started, observed.members.get(id))
                 && error.class() == Class::Refused
             {
-                let refused = Refused {
+                let mut refused = Refused {
                     tries,
                     words: error.to_string(),
                     template_hash: cx.desired.template(member.role).hash.clone(),
+                    displaces: false,
                     retry_at: cx.now + RETRY_FIRST * 2_u32.pow(tries.min(5)),
                 };
+                if is_voter(id) {
+                    started = Box::pin(refused.make_room(cx, observed, *id))
+                        .await
+                        .and(started);
+                }
                 self.refused.insert(*id, refused);
             }
             if started.is_ok() && cx.pod_seen(*id).is_none() {
@@ -155,17 +171,21 @@ impl Pods {
         outcome
     }
 
-    /// A voter whose pod exceeds a quota, with the refusal.
+    /// A voter whose pod exceeds a quota although observers give way, with the refusal.
     pub(crate) fn voter_without_room(&self, observed: &Observed) -> Option<(ServerId, &str)> {
-        let waits = |id| {
-            observed
-                .members
-                .get(&id)
-                .is_some_and(|it| it.pod.name.is_none() && it.unrecoverable.is_none())
-        };
-        let mut all = self.refused.iter().map(|(id, it)| (*id, it.words.as_str()));
-        all.find(|(id, words)| {
-            observed.votes(*id) && waits(*id) && Quota::exceeded(words).is_some()
+        let (id, refused) = self.crowded_out(observed).find(|(_, it)| !it.displaces)?;
+        Some((id, &refused.words))
+    }
+
+    /// The voters whose pods exceed a quota. A future voter counts only if observers make its room,
+    /// since they would otherwise wait for nothing.
+    fn crowded_out(&self, observed: &Observed) -> impl Iterator<Item = (ServerId, &Refused)> {
+        let waits = |it: &Member| it.pod.name.is_none() && it.keeps_data();
+        let all = self.refused.iter().map(|(id, it)| (*id, it));
+        all.filter(move |(id, it)| {
+            (observed.votes(*id) || it.displaces)
+                && observed.members.get(id).is_some_and(waits)
+                && Quota::exceeded(&it.words).is_some()
         })
     }
 
@@ -329,22 +349,55 @@ impl Pods {
         id: ServerId,
         pod: &Pod,
     ) -> Result<(), ApiError> {
+        let mut beyond_quota = None;
         if let Some(pod) = requests::with_default(pod).map(Box::new) {
             let why = match self.lack_room.contains(&id) {
                 true => "no node has room".into(),
                 false => match cx.create("pod", &*pod).await {
-                    Err(error) if error.class == Class::Refused => error.why,
+                    Err(error) if error.class == Class::Refused => {
+                        let why = error.why.clone();
+                        beyond_quota = Quota::exceeded(&why).map(|_| error);
+                        why
+                    }
                     outcome => return outcome.map(drop),
                 },
             };
             let name = pod.name_any();
             tracing::warn!("creating pod {name} without the default requests: {why}");
         }
-        cx.create("pod", pod).await.map(drop)
+        let created = cx.create("pod", pod).await.map(drop);
+        // A quota of requests refuses every pod without them, but what lacks is room.
+        created.map_err(|it| {
+            beyond_quota
+                .filter(|_| it.why.contains("must specify"))
+                .unwrap_or(it)
+        })
     }
 }
 
 impl Refused {
+    /// Deletes the pods of observers that have a voter's room. Not at the first refusal, because a
+    /// quota counts the voter's old pod for a moment after its end.
+    async fn make_room(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        observed: &Observed,
+        voter: ServerId,
+    ) -> Result<(), BackendError> {
+        let Some(ids) = room::observers_in_the_way(cx, observed, &self.words).await? else {
+            return Ok(());
+        };
+        // The longer the room stays free, the likelier another application takes it.
+        (self.displaces, self.retry_at) = (true, cx.now + RETRY_FIRST);
+        for id in ids.into_iter().filter(|_| self.tries > 0) {
+            tracing::warn!(
+                "member {id} gives way to member {voter}: the quota has no room for both"
+            );
+            delete(cx, id).await?;
+        }
+        Ok(())
+    }
+
     /// Presents a member that is down for this reason as failed.
     fn mark(&self, member: &mut Member, now: Now) {
         let down = matches!(member.instance, Instance::New | Instance::Stopped);

@@ -125,3 +125,17 @@ fn an_outgoing_observer_whose_volume_is_on_the_former_nodes_stops_no_move() {
     );
     assert!(!stays_behind(&desired, &world, ServerId(1)));
 }
+
+#[test]
+fn without_services_the_connect_string_has_the_voters_and_the_first_observers() {
+    let world = at_rest(&cluster("observers: {replicas: 100}"));
+    let first = world
+        .members
+        .values()
+        .take(12)
+        .map(|it| it.address.client());
+    assert_eq!(
+        world.connect_string(),
+        Some(Vec::from_iter(first).join(","))
+    );
+}

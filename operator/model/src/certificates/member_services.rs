@@ -1,8 +1,8 @@
 //! The members' own Services in their certificates. Each names those that lead to it.
 //!
-//! The Service of a member that is gone leads to the voters. So only theirs name other Services, a
-//! new observer renews no certificate, and all certificates together grow no faster than the number
-//! of members.
+//! The Service of a voter that is gone leads to the voters. Those of a few observers lead to the
+//! observers, and to the voters while there is none. So a new observer renews no certificate, and
+//! all certificates together grow no faster than the number of members.
 
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Observed};
@@ -10,13 +10,18 @@ use crate::wanted::cluster::Cluster;
 
 pub(super) struct MemberServices<'a> {
     observed: &'a Observed,
-    /// The names for each voter. `None` if clients have no TLS, and so verify no name.
-    of_voters: Option<Vec<String>>,
+    /// False if clients have no TLS, and so verify no name.
+    are_verified: bool,
+    /// The names for each voter.
+    of_voters: Vec<String>,
+    /// The names for each observer.
+    of_observers: Vec<String>,
 }
 
 impl<'a> MemberServices<'a> {
     pub(super) fn of(cluster: &Cluster, observed: &'a Observed) -> Self {
-        let named = |(id, host): (&ServerId, &String)| {
+        let (mut of_voters, mut of_observers) = (Vec::new(), Vec::new());
+        for (id, host) in &observed.services.hosts {
             let member = observed.members.get(id);
             let role = observed
                 .services
@@ -25,30 +30,29 @@ impl<'a> MemberServices<'a> {
                 .or(member.map(|it| &it.role));
             // Nobody has been given the address of a member that has yet to start.
             let is_new = member.is_some_and(|it| !it.retired && it.instance == Instance::New);
-            match role {
-                Some(Role::Voter) => all_forms(host),
-                // Only the form that clients are given, because Java takes no handshake of more
-                // than 32 KiB.
-                Some(Role::Observer) if !observed.owns_address(*id) && !is_new => {
-                    vec![host.clone()]
-                }
-                Some(Role::Observer) | None => Vec::new(),
+            if role == Some(&Role::Voter) {
+                of_voters.extend(all_forms(host));
+            } else if observed.heirs_of_address(*id).is_some() && !is_new {
+                // Only the form that clients are given, because each observer's certificate has it.
+                of_voters.push(host.clone());
+                of_observers.push(host.clone());
             }
-        };
-        let of_voters = || observed.services.hosts.iter().flat_map(named).collect();
+        }
         Self {
             observed,
-            of_voters: cluster.tls.is_used_by_clients().then(of_voters),
+            are_verified: cluster.tls.is_used_by_clients(),
+            of_voters,
+            of_observers,
         }
     }
 
     pub(super) fn names(&self, id: ServerId) -> Vec<String> {
-        let Some(of_voters) = &self.of_voters else {
+        if !self.are_verified {
             return Vec::new();
-        };
+        }
         let mut names = match self.observes(id) {
-            true => Vec::new(),
-            false => of_voters.clone(),
+            true => self.of_observers.clone(),
+            false => self.of_voters.clone(),
         };
         let own = self
             .observed

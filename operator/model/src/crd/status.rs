@@ -120,7 +120,7 @@ pub struct ZooKeeperEnsembleStatus {
     pub observers_selector: Option<String>,
 
     /// The recommended connect string, which leads to every member. It is the `connect` of the
-    /// ConfigMap.
+    /// ConfigMap. With `local` it has the voters and the first observers, twelve members at most.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect_string: Option<String>,
 

@@ -1,6 +1,8 @@
 //! The addresses that clients are given. The ConfigMap, the status, `zke` and the page all have
 //! these.
 
+use std::collections::BTreeSet;
+
 use super::Observed;
 use crate::crd::status::ServerIds;
 use crate::membership::{Role, ServerId};
@@ -9,29 +11,65 @@ impl Observed {
     /// The recommended connect string; `None` before there is a voter, unless this is a site.
     ///
     /// A client keeps its list for as long as it runs. So on Kubernetes one entry stands for all
-    /// observers, also for later ones.
+    /// observers, also for later ones. Without that Service, only the first observers are listed.
     pub fn connect_string(&self) -> Option<String> {
         if self.services.observers_address.is_none() {
-            let members = self.members.values().filter(|it| !it.retired);
-            return joined(members.map(|it| it.address.client()));
+            let observers = self.with_role(Role::Observer);
+            let ids = self.with_role(Role::Voter).chain(observers).take(HOSTS_MAX);
+            return self.joined(BTreeSet::from_iter(ids));
         }
+        let voters = self.listed(Role::Voter).count();
         let observers = self
-            .observers_service()
-            .or_else(|| self.addresses_of(Role::Observer));
+            .listed(Role::Observer)
+            .take(HOSTS_MAX.saturating_sub(voters));
+        let observers = self.observers_service().or_else(|| self.joined(observers));
         match self.addresses_of(Role::Voter) {
             Some(voters) => joined([voters].into_iter().chain(observers)),
             None => observers.filter(|_| self.home().is_some()),
         }
     }
 
-    /// The connect string of one role. A new member is listed once it is in the membership, where a
-    /// standby's never are.
+    /// The connect string of one role. Observers are listed one by one only while all have
+    /// addresses that outlast them. Otherwise their Service stands for them.
     pub fn addresses_of(&self, role: Role) -> Option<String> {
-        let members = self.members.iter().filter(|(id, it)| match self.standby() {
-            Some(_) => !it.retired && it.role == role,
-            None => self.known().and_then(|known| known.role(**id)) == Some(role),
-        });
-        joined(members.map(|(_, it)| it.address.client()))
+        let lasts = |id| role == Role::Voter || self.is_lasting(id);
+        let service = self
+            .observers_service()
+            .filter(|_| !self.listed(role).all(lasts));
+        service.or_else(|| self.joined(self.listed(role).take(HOSTS_MAX)))
+    }
+
+    /// A new member is listed once it is in the membership, where a standby's never are.
+    fn listed(&self, role: Role) -> impl Iterator<Item = ServerId> {
+        let members = self
+            .members
+            .iter()
+            .filter(move |(id, it)| match self.standby() {
+                Some(_) => !it.retired && it.role == role,
+                None => self.known().and_then(|known| known.role(**id)) == Some(role),
+            });
+        members.map(|(id, _)| *id)
+    }
+
+    fn joined(&self, ids: impl IntoIterator<Item = ServerId>) -> Option<String> {
+        joined(ids.into_iter().map(|id| self.members[&id].address.client()))
+    }
+
+    /// The role to whose members the Service of an id forwards, because its own member is gone.
+    /// `None` if it leads to that member, or refuses.
+    pub fn heirs_of_address(&self, id: ServerId) -> Option<Role> {
+        let own = self.members.get(&id).map(|it| &it.role);
+        let role = *self.services.roles.get(&id).or(own)?;
+        let forwards = role == Role::Voter || self.is_lasting(id);
+        (forwards && !self.owns_address(id)).then_some(role)
+    }
+
+    /// True if an id is among the first that observers were given. New members take the lowest free
+    /// ids, so these are also in the long lists that release 0.5.0 has handed out.
+    fn is_lasting(&self, id: ServerId) -> bool {
+        let all = self.services.roles.iter();
+        let observers = all.filter(|(_, role)| **role == Role::Observer);
+        observers.take(LASTING_MAX).any(|(it, _)| *it == id)
     }
 
     /// The ids for up to `count` new members, out of the `free` ones. Clients may still have the
@@ -102,3 +140,11 @@ impl Observed {
 fn joined(addresses: impl Iterator<Item = String>) -> Option<String> {
     addresses.reduce(|all, one| format!("{all},{one}"))
 }
+
+/// The most hosts in a connect string. A client tries each for its session timeout divided by their
+/// number: with kazoo's 10 s, a hundred leave 100 ms, which a long link or a slow disk exceeds.
+pub(crate) const HOSTS_MAX: usize = 12;
+/// How many Services of removed observers forward. Each costs a write of an EndpointSlice whenever
+/// a pod behind it changes, and one controller writes 20 a second for the whole cluster. With the
+/// four or five Services that select a pod anyway, this makes ten at most.
+const LASTING_MAX: usize = 5;

@@ -35,6 +35,7 @@ use self::certificates::Certificates;
 use self::recovery::{Disk, Recovery};
 use self::standby::{Follow, Position};
 
+pub(crate) use self::addresses::HOSTS_MAX;
 pub use self::members::MemberMap;
 pub use self::pod::{Canary, PodFacts, Resize, Services, Withdrawal};
 pub use self::trouble::{Disruption, Outgoing, Trouble, TroubleKind, Unrecoverable};

@@ -2,13 +2,13 @@
 //!
 //! Curator replaces its connect string by these addresses, and moves to them at once. So either all
 //! members are listed or none, and a new one only when it serves. A client outside the cluster can
-//! reach none of them.
+//! reach none of them. Beyond [`HOSTS_MAX`] members, the list is the same as the connect string.
 
 use super::take_over::SeatStep;
 use super::take_over::names::advertised;
 use super::{Step, Verdict};
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
-use crate::observed::Observed;
+use crate::observed::{HOSTS_MAX, Observed};
 use crate::wanted::cluster::Cluster;
 
 /// The lines that a step adds to the membership or changes in it. `address_of` tells where a server
@@ -41,15 +41,16 @@ pub fn written_by(
     }
 }
 
-/// Rewrites the lines once all members are healthy, and have loaded the certificates with their
-/// names. Nothing waits for that.
+/// Rewrites the lines once all members are healthy or absent, and have loaded the certificates with
+/// their names. Nothing waits for that.
 pub(super) fn rule(cluster: &Cluster, observed: &Observed, committed: &Membership) -> Verdict {
     let own = |id: &ServerId| observed.members.get(id).map(|it| &it.address);
     let differs = |(id, server): (&ServerId, &Server)| {
         own(id).is_some_and(|own| to_list(cluster, observed, *id, own.clone()) != server.address)
     };
     let is_in_place = |(id, server): (&ServerId, &Server)| {
-        observed.healthy(*id) && own(id).is_some_and(|own| own.host == server.address.host)
+        (observed.healthy(*id) || observed.is_absent(*id))
+            && own(id).is_some_and(|own| own.host == server.address.host)
     };
     let Membership { servers, version } = committed;
     match servers.iter().any(differs)
@@ -71,7 +72,33 @@ fn to_list(cluster: &Cluster, observed: &Observed, id: ServerId, mut address: Ad
     let is_asked =
         cluster.outside.advertise.is_some() || cluster.aliases.iter().any(|it| it.advertise);
     match is_asked || servers.any(|it| it.address.client_port != 0) {
-        true => cluster.outside.listed(address),
+        true => cluster.outside.listed(for_clients(observed, id, address)),
         false => address.for_clients_like(None),
+    }
+}
+
+/// A member's address in a list that clients can use. Of many observers, the first has the address
+/// of their Service, and the others have none.
+fn for_clients(observed: &Observed, id: ServerId, address: Address) -> Address {
+    let committed = observed.committed.as_ref();
+    let Some(committed) = committed.filter(|it| it.role(id) == Some(Role::Observer)) else {
+        return address;
+    };
+    let room = HOSTS_MAX.saturating_sub(committed.voters().count());
+    let place = committed
+        .with_role(Role::Observer)
+        .take(room)
+        .position(|it| it == id);
+    let service = observed
+        .observers_service()
+        .filter(|_| committed.servers.len() > HOSTS_MAX);
+    let never_served = observed.is_absent(id) && committed.servers[&id].address.client_port == 0;
+    match (service, place) {
+        (Some(service), Some(0)) => Address {
+            client_host: service.rsplit_once(':').map(|(host, _)| host.to_owned()),
+            ..address
+        },
+        (None, Some(_)) if !never_served => address,
+        _ => address.for_clients_like(None),
     }
 }

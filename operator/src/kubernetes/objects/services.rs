@@ -5,7 +5,7 @@
 //!
 //! | Service | leads to | otherwise |
 //! |---|---|---|
-//! | `NAME-ID` | its member | refuses while the member is away; leads to all members once it is gone for good, or to the voters if clients have TLS |
+//! | `NAME-ID` | its member | refuses while the member is away; once it is gone for good, leads to the members of its role, but of the observers' only the first five do, and the others refuse |
 //! | `NAME-observers` | the observers | leads to all members while the last observers leave, and if none is wanted |
 //! | `NAME-client` | all members | |
 //!
@@ -36,7 +36,10 @@ impl Scope<'_> {
             // policy names.
             selector.extend(names::labels(name));
             selector.extend(id.map(|id| (names::ID.into(), id.to_string())));
-            if observed.services.are_selective {
+            // One member's withdrawal must not rewrite the Services of all the others.
+            let is_out = |it: &Member| it.pod.withdrawal != Withdrawal::None;
+            let may_lose = id.is_none_or(|id| observed.members.get(&id).is_some_and(is_out));
+            if observed.services.are_selective && may_lose {
                 selector.insert(names::STAYS.into(), "true".into());
             }
             selector
@@ -49,12 +52,17 @@ impl Scope<'_> {
             let (name, voters) = (names::sites_service(name), select(Some(Role::Voter), None));
             all.push(self.service_on(SITES_PORT, name, voters, &own.sites));
         }
-        // Only the voters' certificates name the Services of others.
-        let heirs = self.cluster.tls.is_used_by_clients().then_some(Role::Voter);
+        let voters = (self.cluster.voters.replicas > 0).then_some(Role::Voter);
         for id in observed.services.hosts.keys().copied() {
-            let selector = match observed.owns_address(id) {
-                true => select(None, Some(id)),
-                false => select(heirs, None),
+            let selector = match observed.heirs_of_address(id) {
+                Some(Role::Voter) => select(voters, None),
+                Some(Role::Observer) => select(role, None),
+                // If ids run out, a voter gets one that clients know as an observer's.
+                None if observed.votes(id) && !observed.owns_address(id) => {
+                    select(Some(Role::Observer), Some(id))
+                }
+                // Without the member it selects nothing, so a scale-down need not rewrite it.
+                None => select(None, Some(id)),
             };
             all.push(self.service(
                 names::member(name, id),

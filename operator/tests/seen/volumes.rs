@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use k8s_openapi::jiff::Timestamp;
+use operator::advice::{Cause, Remedy};
 use operator::membership::ServerId;
 use operator::observed::State;
 use operator::plan::next;
@@ -221,6 +222,50 @@ fn unscheduled() -> Value {
     let condition = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});
     let status = json!({"phase": "Pending", "containerStatuses": null, "conditions": [condition]});
     json!({"spec": {"nodeName": null}, "status": status})
+}
+
+#[test]
+fn the_storage_is_blamed_for_a_pending_claim_only_if_the_scheduler_blames_it() {
+    for (why, cause) in [
+        (
+            "3 node(s) didn't match Pod's node affinity/selector",
+            Cause::Unschedulable,
+        ),
+        (
+            "1 node(s) had untolerated taint {a: b}, 2 Insufficient ephemeral-storage",
+            Cause::Unschedulable,
+        ),
+        (
+            "pod has unbound immediate PersistentVolumeClaims",
+            Cause::VolumePending,
+        ),
+        (
+            "3 node(s) didn't find available persistent volumes to bind",
+            Cause::VolumePending,
+        ),
+        (
+            "1 Insufficient cpu, 2 node(s) did not have enough free storage",
+            Cause::VolumePending,
+        ),
+    ] {
+        let (mut scene, mut pod) = (three(), unscheduled());
+        pod["status"]["conditions"][0]["message"] =
+            json!(format!("0/3 nodes are available: {why}."));
+        scene.seen.claims.pop();
+        scene.seen.pods.pop();
+        scene.claim(
+            3,
+            json!({"spec": {"volumeName": null}, "status": {"phase": "Pending"}}),
+        );
+        scene.pod(3, pod);
+        let advice = scene.member(3).advice.unwrap();
+        let blames_storage = advice.remedies.contains(&Remedy::CorrectStorage);
+        assert_eq!(
+            (advice.cause, blames_storage),
+            (cause, cause == Cause::VolumePending),
+            "{why}"
+        );
+    }
 }
 
 /// The claim of member 3 found no volume, so somebody has deleted it. The others cannot begin

@@ -7,7 +7,7 @@ use super::words::{
 };
 use super::{Blocker, Reason};
 use crate::advice::{Advice, Cause, Remedy};
-use crate::membership::ServerId;
+use crate::membership::{Role, ServerId};
 use crate::observed::certificates::Awaited;
 use crate::observed::{Instance, Member, Observed, Unrecoverable};
 
@@ -111,6 +111,9 @@ fn for_quorum(observed: &Observed, id: ServerId, member: &Member, advice: Advice
             "if its volume is on a node that is excluded, ",
             &[Remedy::ReplaceMember],
         ),
+        (Cause::Unschedulable, _) if member.role == Role::Observer => {
+            advice.note("if the cluster is full, lower spec.observers.replicas")
+        }
         // Nobody can replace it, and its node may have the only copy of some writes.
         (Cause::NodeNotReady, _) if is_needed => {
             let node = member.pod.node.as_deref().unwrap_or_default();

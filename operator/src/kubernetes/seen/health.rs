@@ -227,10 +227,10 @@ fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Diagnosis> {
     };
     let of_claims = || parts.claims().find_map(resize_trouble);
     let of_binding = || {
-        let of_pod = trouble::of(pod.filter(|it| node_name(it).is_none())?);
+        // Most classes make no volume until the pod has a node. Then the claim only waits for that.
+        let pod = pod.filter(|it| node_name(it).is_none() && !trouble::fits_on_no_node(it))?;
         let advice = parts.claims().find_map(storage::pending)?;
-        Some(match of_pod {
-            // Some classes make no volume until the pod has a node.
+        Some(match trouble::of(pod) {
             Some((kind, of_pod)) => (kind, advice.or(&of_pod)),
             None => (TroubleKind::Volume, advice),
         })

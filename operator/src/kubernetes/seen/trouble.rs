@@ -81,6 +81,13 @@ pub(crate) fn is_stuck(pod: &Pod) -> bool {
     unschedulable(pod).is_some() || container(pod).and_then(waiting).is_some()
 }
 
+/// True if the scheduler refuses a pod, and does not say that a volume cannot be made or bound.
+pub(crate) fn fits_on_no_node(pod: &Pod) -> bool {
+    let why = unscheduled(pod).and_then(|it| it.message.as_deref());
+    let why = why.unwrap_or_default().to_lowercase();
+    unschedulable(pod).is_some() && !OF_STORAGE.iter().any(|it| why.contains(it))
+}
+
 fn unschedulable(pod: &Pod) -> Option<Diagnosis> {
     let condition = unscheduled(pod).filter(|it| it.reason.as_deref() == Some("Unschedulable"))?;
     let why = condition.message.as_deref().unwrap_or("no node accepts it");
@@ -229,6 +236,13 @@ fn brief(text: &str) -> String {
 const EXIT_CONFIGURATION: i32 = 2;
 /// Exit code of a server that has found its storage damaged.
 pub(crate) const EXIT_DAMAGED: i32 = 3;
+/// The scheduler's words for claims without a volume, in lower case.
+const OF_STORAGE: [&str; 4] = [
+    "persistentvolumeclaim",
+    "persistent volume",
+    "free storage",
+    "storageclass",
+];
 const MESSAGE_MAX: usize = 300;
 
 #[cfg(test)]

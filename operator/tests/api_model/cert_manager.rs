@@ -63,6 +63,14 @@ fn answer(spec: &Value, now: i64) -> Value {
         ca_of(&issuer.to_string()),
     );
     let certificate = params.signed_by(&key, &ca).unwrap();
+    let mut chain = certificate.pem();
+    if issuer["name"] == "long-chain" {
+        // A dozen of these weigh as much as two hundred chains of real issuers.
+        let mut heavy = CertificateParams::default();
+        let padding = rcgen::CustomExtension::from_oid_content(&[1, 2, 3], vec![0; 60_000]);
+        heavy.custom_extensions.push(padding);
+        chain += &heavy.signed_by(&key, &ca).unwrap().pem();
+    }
     let notes = json!({
         "cert-manager.io/issuer-name": issuer["name"], "cert-manager.io/issuer-kind": issuer["kind"],
         "cert-manager.io/issuer-group": issuer["group"],
@@ -72,7 +80,7 @@ fn answer(spec: &Value, now: i64) -> Value {
     json!({
         "apiVersion": "v1", "kind": "Secret",
         "metadata": {"labels": spec["secretTemplate"]["labels"], "annotations": notes},
-        "data": {"tls.key": encode(key.serialize_pem()), "tls.crt": encode(certificate.pem()), "ca.crt": encode(ca.pem())},
+        "data": {"tls.key": encode(key.serialize_pem()), "tls.crt": encode(chain), "ca.crt": encode(ca.pem())},
     })
 }
 

@@ -9,6 +9,7 @@ mod member_services;
 mod mint;
 mod pem;
 mod review;
+mod room;
 mod secrets;
 mod sites;
 mod tenant;

@@ -20,7 +20,7 @@ use k8s_openapi::jiff::Timestamp;
 use super::member_services::MemberServices;
 use super::mint::backdating;
 use super::pem::{Certificate, Credential};
-use super::{Offer, Request, Store};
+use super::{Offer, Request, Store, room};
 use crate::membership::{Address, Role, ServerId};
 use crate::observed::certificates::{
     Awaited, CertStep, Certificates, Holder, Loaded, Phase, Source,
@@ -153,9 +153,17 @@ impl Review<'_> {
     }
 
     fn issue(&self) -> Option<CertStep> {
-        let order = |holder: &Holder| Some((*holder, self.source(*holder)?));
-        let orders: BTreeMap<Holder, Source> = self.holders.keys().filter_map(order).collect();
+        let (orders, _) = self.orders();
         (!orders.is_empty()).then_some(CertStep::Issue(orders))
+    }
+
+    /// The certificates that are due, and the observers for whose certificates there is no room.
+    fn orders(&self) -> (BTreeMap<Holder, Source>, Vec<ServerId>) {
+        let order = |holder: &Holder| Some((*holder, self.source(*holder)?));
+        let mut orders = self.holders.keys().filter_map(order).collect();
+        let observes = |id| self.member_services.observes(id);
+        let left_out = room::leave_out(self.store, &mut orders, observes);
+        (orders, left_out)
     }
 
     fn distrust(&self) -> Option<CertStep> {
@@ -342,6 +350,10 @@ impl Review<'_> {
             .collect();
         if self.cluster.tls.issuer.is_some() && !late.is_empty() {
             return Some(Awaited::CertManager(late));
+        }
+        let left_out = self.cluster.tls.issuer.as_ref().map(|_| self.orders().1);
+        if let Some(ids) = left_out.filter(|it| !it.is_empty()) {
+            return Some(Awaited::Room(ids));
         }
         let mut behind = self.unconfirmed(|id, it| self.is_current(id, it));
         // Silence only matters to a change of the CA. Apache's servers never report their

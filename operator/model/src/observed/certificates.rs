@@ -92,6 +92,8 @@ pub enum Awaited {
     Members(Vec<ServerId>),
     /// cert-manager has not issued or renewed the certificates of these holders.
     CertManager(Vec<Holder>),
+    /// The members' Secret has no room for the certificates of these observers.
+    Room(Vec<ServerId>),
 }
 
 /// The phases of a change of the CA.

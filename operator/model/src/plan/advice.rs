@@ -35,6 +35,9 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
             Advice::new(Cause::CertificatesPending, reason.to_string())
                 .offer_after("if that lasts, ", &[Remedy::RepairIssuer])
         }
+        Reason::Certificates(Awaited::Room(_)) => {
+            offer(Cause::CertificatesPending, Remedy::CorrectSpec)
+        }
         Reason::Backup(ids) => backup_needs(ids),
         Reason::AllLost => all_lost(),
         Reason::QuorumLost(best) => quorum_lost(best.as_ref()),

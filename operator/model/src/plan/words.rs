@@ -144,16 +144,7 @@ impl fmt::Display for Reason {
             Self::Unrecoverable { id, why, blocker } => {
                 write!(f, "member {id} needs help: {why}, and {blocker}")
             }
-            Self::Certificates(Awaited::Members(ids)) => write!(
-                f,
-                "waiting for {} to load the current certificates",
-                members(ids)
-            ),
-            Self::Certificates(Awaited::CertManager(late)) => write!(
-                f,
-                "waiting for cert-manager to issue certificates for {}, each with its CA in ca.crt",
-                holders(late)
-            ),
+            Self::Certificates(awaited) => awaited.fmt(f),
             Self::AllLost => all_lost().fmt(f),
             Self::QuorumLost(best) => quorum_lost(best.as_ref()).fmt(f),
             Self::BackupUnknown(None) => {
@@ -178,6 +169,28 @@ impl fmt::Display for Reason {
                 f,
                 "waiting to be updated to the operator's new release, after {}",
                 others.join(" and ")
+            ),
+        }
+    }
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Members(ids) => write!(
+                f,
+                "waiting for {} to load the current certificates",
+                members(ids)
+            ),
+            Self::CertManager(late) => write!(
+                f,
+                "waiting for cert-manager to issue certificates for {}, each with its CA in ca.crt",
+                holders(late)
+            ),
+            Self::Room(ids) => write!(
+                f,
+                "the certificates of {} do not fit into the members' Secret of 1 MiB; lower spec.observers.replicas, or use an issuer with a shorter chain",
+                members(ids)
             ),
         }
     }

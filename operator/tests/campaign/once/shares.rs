@@ -131,3 +131,29 @@ fn the_observers_addresses_lead_to_observers_after_a_storage_move() {
         Ok(())
     });
 }
+
+#[test]
+fn observers_whose_chains_do_not_fit_into_the_secret_hold_up_no_renewal() {
+    play(async || {
+        let mut sim = running(json!({"tls": {"issuerRef": {"name": "long-chain"}}})).await;
+        let files = |sim: &Sim| sim.object("secrets", "demo-tls-members")["data"].take();
+        observers(&mut sim.world.lock(), 12);
+        sim.until_said("do not fit into the members' Secret")
+            .await?;
+        sim.until("the others serve", |sim| {
+            sim.status()["readyObservers"] != 0
+        })
+        .await?;
+        let before = files(&sim);
+        sim.edit(|spec| spec["tls"]["certificateLifetime"] = json!("1000h"));
+        let is_renewed = |sim: &Sim, file| files(sim)[file] != before[file];
+        sim.until("it is renewed", |sim| {
+            is_renewed(sim, "1.pem") && is_renewed(sim, "4.pem")
+        })
+        .await?;
+        let encoded = files(&sim).to_string().len();
+        assert!(encoded / 4 * 3 < 1 << 20, "Kubernetes refuses it");
+        observers(&mut sim.world.lock(), 2);
+        sim.converge().await
+    });
+}

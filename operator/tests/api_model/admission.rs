@@ -16,6 +16,8 @@ pub struct Policies {
     pub required_label: Option<&'static str>,
     /// The image of a sidecar that a webhook adds to the members' pods.
     pub injected: Option<&'static str>,
+    /// True if the API server is too old for VolumeAttributesClasses, and drops them silently.
+    pub drops_attributes: bool,
     /// True if the webhook for pods does not answer.
     pub is_webhook_down: bool,
 }

@@ -70,6 +70,14 @@ impl World {
                 .as_str()
                 .expect("every object has a uid")
                 .to_owned();
+            if self.policies.drops_attributes {
+                self.store.edit(&key, |it| {
+                    it["spec"]
+                        .as_object_mut()
+                        .unwrap()
+                        .remove("volumeAttributesClassName");
+                });
+            }
             let wanted = &claim["spec"]["resources"]["requests"]["storage"];
             let wanted = wanted.as_str().unwrap_or_default().to_owned();
             if bytes(&wanted) > VOLUME_BYTES_MAX {

@@ -192,6 +192,8 @@ pub struct Member {
     pub undersized: bool,
     /// An expansion of its volume that has not succeeded yet.
     pub expansion: Option<Advice>,
+    /// True if the cluster has dropped the VolumeAttributesClass from one of its claims.
+    pub lacks_attributes: bool,
     /// True if it has never run, and waits for a volume that the manifest no longer asks for.
     pub waits_for_wrong_volume: bool,
     /// Why it is to be replaced, once its successor has caught up.
@@ -506,6 +508,7 @@ impl Member {
             disruption: None,
             undersized: false,
             expansion: None,
+            lacks_attributes: false,
             waits_for_wrong_volume: false,
             outgoing: None,
             has_log_volume: None,

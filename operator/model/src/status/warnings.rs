@@ -47,6 +47,11 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
             without_memory_limit(observed),
         ),
         (
+            "VolumeAttributesIgnored",
+            "FieldDropped",
+            without_attributes(observed),
+        ),
+        (
             "Ephemeral",
             "NoVolumes",
             cluster
@@ -162,6 +167,19 @@ fn without_memory_limit(observed: &Observed) -> Option<String> {
         format!(
             "{} without a memory limit, so the kubelet may evict a pod before any write is refused or an alert fires; \
              set spec.resources.limits.memory",
+            are(&ids)
+        )
+    })
+}
+
+fn without_attributes(observed: &Observed) -> Option<String> {
+    let members = observed.members.iter();
+    let lacking = members.filter(|(_, it)| it.lacks_attributes && !it.retired);
+    let ids = Vec::from_iter(lacking.map(|(id, _)| *id));
+    (!ids.is_empty()).then(|| {
+        format!(
+            "{} without storage.volumeAttributesClass, because the API server drops it from claims; \
+             upgrade to Kubernetes 1.34, or remove the field",
             are(&ids)
         )
     })

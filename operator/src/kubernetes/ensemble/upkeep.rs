@@ -30,6 +30,7 @@ const UPDATES: &[(&str, InPause, Shown, Update)] = &[
     ("pods", Waits, InStatus, |it, _| Box::pin(pods::update(it.cx, it.observed))),
     ("labels", Waits, InStatus, |it, memory| Box::pin(memory.labels.update(it.cx))),
     ("live keys", Waits, InStatus, |it, _| Box::pin(in_place::update_live_keys(it.cx, it.observed))),
+    ("volume attributes", Waits, InStatus, |it, memory| Box::pin(claims::retry_attributes(it.cx, it.observed, &mut memory.volumes.attributes_tried_at))),
     // Services and aliases follow the pods in a pause, as any Service does.
     ("withdrawals", Runs, InStatus, |it, _| Box::pin(in_place::update_withdrawals(it.cx, it.observed))),
     ("aliases", Runs, InStatus, |it, memory| Box::pin(aliases(it, memory))),

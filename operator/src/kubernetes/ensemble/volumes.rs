@@ -19,6 +19,8 @@ use crate::status::Now;
 pub(crate) struct Volumes {
     /// The last step's request for a new or a larger volume, if it was refused.
     pub(crate) refused: Option<VolumeRequest>,
+    /// When claims were last given a VolumeAttributesClass that the cluster had dropped.
+    pub(crate) attributes_tried_at: Option<Now>,
     /// The PersistentVolumes that were read, and when. `None` if one could not be read.
     known: BTreeMap<String, (Now, Option<Arc<PersistentVolume>>)>,
 }

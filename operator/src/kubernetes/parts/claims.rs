@@ -2,6 +2,7 @@
 //! volume, and whatever is left will be found again.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
@@ -18,7 +19,8 @@ use crate::kubernetes::objects::merge_patch::difference;
 use crate::kubernetes::objects::{names, record};
 use crate::kubernetes::seen::{adoption, outgoing, storage, whose_claim};
 use crate::membership::{Role, ServerId};
-use crate::observed::{Instance, Observed, Unrecoverable};
+use crate::observed::{Instance, Member, Observed, Unrecoverable};
+use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 
 /// Creates the claims of a new member. Unfinished claims for the other role are deleted first. They
@@ -136,8 +138,10 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
         if changes == json!({}) {
             // In a request of their own, since the cluster may refuse what the manifest asks for.
             annotated = annotated.and(keep_annotations(cx, claim).await);
-            // An outgoing volume may be of a driver that does not know the class.
-            if !cx.cluster.paused && member.is_some_and(|it| it.keeps_data() && !it.is_outgoing()) {
+            if !cx.cluster.paused
+                && member.is_some_and(takes_attributes)
+                && !storage::lacks_attributes(cx.cluster, claim)
+            {
                 annotated = annotated.and(keep_attributes(cx, claim).await);
             }
         } else {
@@ -212,16 +216,38 @@ async fn keep_annotations(
     annotate(cx, claim, changes).await
 }
 
+/// Sets the VolumeAttributesClass again where the API server has dropped it. The cluster may have
+/// been upgraded since, which no watch tells. `tried_at` is the time of the last attempt.
+pub(crate) async fn retry_attributes(
+    cx: &EnsembleApi<'_>,
+    observed: &Observed,
+    tried_at: &mut Option<Now>,
+) -> Result<(), BackendError> {
+    let members = observed.members.iter();
+    let lacking = members.filter(|(_, it)| it.lacks_attributes && takes_attributes(it));
+    let claims = Vec::from_iter(lacking.flat_map(|(id, _)| claims_of(cx, *id)));
+    if claims.is_empty() || tried_at.is_some_and(|at| cx.now < at + ATTRIBUTES_AGAIN_AFTER) {
+        return Ok(());
+    }
+    *tried_at = Some(cx.now);
+    for claim in claims {
+        keep_attributes(cx, claim).await?;
+    }
+    Ok(())
+}
+
+/// An outgoing volume may be of a driver that does not know the class.
+fn takes_attributes(member: &Member) -> bool {
+    member.keeps_data() && !member.is_outgoing()
+}
+
 /// Gives a bound claim the manifest's VolumeAttributesClass. Kubernetes lets none be taken away.
 async fn keep_attributes(
     cx: &EnsembleApi<'_>,
     claim: &PersistentVolumeClaim,
 ) -> Result<(), BackendError> {
     let wanted = storage::wanted_attributes(cx.cluster, claim);
-    if wanted.is_none()
-        || wanted == claim.annotations().get(names::ATTRIBUTES)
-        || !storage::has_volume(claim)
-    {
+    if wanted.is_none() || wanted == storage::attributes(claim) || !storage::has_volume(claim) {
         return Ok(());
     }
     let patch = json!({
@@ -333,3 +359,5 @@ fn claims_of<'a>(cx: &'a EnsembleApi<'_>, id: ServerId) -> Vec<&'a PersistentVol
         .filter_map(|name| cx.claim_seen(name).ok())
         .collect()
 }
+
+const ATTRIBUTES_AGAIN_AFTER: Duration = Duration::from_secs(600);

@@ -56,6 +56,9 @@ pub(crate) fn member(
             .claims()
             .any(|it| storage::new_request(cluster, it).is_some()),
         expansion: parts.claims().find_map(storage::expansion),
+        lacks_attributes: parts
+            .claims()
+            .any(|it| storage::lacks_attributes(cluster, it)),
         waits_for_wrong_volume: storage::waits_for_wrong_volume(cluster, parts),
         outgoing: outgoing::of(cluster, parts),
         has_log_volume: outgoing::has_log_volume(parts),

@@ -185,6 +185,18 @@ pub(crate) fn wanted_attributes<'a>(
     }
 }
 
+/// The VolumeAttributesClass that a claim has.
+pub(crate) fn attributes(claim: &PersistentVolumeClaim) -> Option<&String> {
+    claim.spec.as_ref()?.volume_attributes_class_name.as_ref()
+}
+
+/// True if a claim was given the manifest's VolumeAttributesClass, but has none. An API server
+/// without that feature drops the field and reports no error.
+pub(crate) fn lacks_attributes(cluster: &Cluster, claim: &PersistentVolumeClaim) -> bool {
+    let given = claim.annotations().get(names::ATTRIBUTES);
+    given.is_some() && given == wanted_attributes(cluster, claim) && attributes(claim).is_none()
+}
+
 pub(super) fn class(claim: &PersistentVolumeClaim) -> Option<&str> {
     claim.spec.as_ref()?.storage_class_name.as_deref()
 }

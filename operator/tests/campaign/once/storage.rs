@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{applied, play, running};
 use crate::api_model::{Crash, World};
 use crate::campaign::scenarios::{delete_ensemble, delete_pod, forget_ensemble, spec};
+use crate::campaign::sim::Sim;
 
 const CLAIMS: &str = "persistentvolumeclaims";
 
@@ -58,7 +59,7 @@ fn a_wrong_class_of_the_log_is_corrected_wherever_the_operator_dies() {
                 after,
                 carried_out: true,
             });
-            let mut sim = super::Sim::new(world, sim.watch);
+            let mut sim = Sim::new(world, sim.watch);
             sim.step().await?;
             let is_halfway = sim.each(CLAIMS, "").len() == 1;
             halfway += usize::from(is_halfway);
@@ -258,5 +259,25 @@ fn a_member_with_a_volume_is_never_started_without_it() {
         assert_eq!(sim.each(CLAIMS, "/metadata/ownerReferences"), [Value::Null]);
         sim.edit(|spec| spec["storage"]["ephemeral"] = json!(false));
         sim.converge().await
+    });
+}
+
+#[test]
+fn a_volume_attributes_class_that_the_cluster_drops_is_reported_and_set_after_its_upgrade() {
+    play(async || {
+        let mut sim = running(json!({})).await;
+        sim.world.lock().policies.drops_attributes = true;
+        sim.edit(|spec| spec["storage"] = json!({"volumeAttributesClass": "gold"}));
+        let is_reported = |sim: &Sim| sim.warning("VolumeAttributesIgnored").is_some();
+        sim.until("it is reported", is_reported).await?;
+        sim.world.lock().ensemble.load = false;
+        sim.rest().await?;
+        assert!(sim.is_ready());
+        sim.world.lock().policies.drops_attributes = false;
+        sim.world.lock().store.now += k8s_openapi::jiff::SignedDuration::from_mins(10);
+        sim.until("it is over", |sim| !is_reported(sim)).await?;
+        let classes = sim.each("persistentvolumeclaims", "/spec/volumeAttributesClassName");
+        assert_eq!(classes, ["gold"; 3]);
+        Ok(())
     });
 }

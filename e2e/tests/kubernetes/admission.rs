@@ -20,7 +20,7 @@ const WRONG_CLASS: &str = "  storage: {size: 2Gi, storageClass: no-such-class, l
 
 /// New manifests that must be refused: the relevant part of `spec`, and a part of the error
 /// message.
-const REFUSED: [(&str, &str); 19] = [
+const REFUSED: [(&str, &str); 20] = [
     (
         "config: {audit.enabled: 'true'}",
         "spec.config.audit.enabled: zoo.cfg has no such key; did you mean \"audit.enable\"?",
@@ -79,6 +79,7 @@ const REFUSED: [(&str, &str); 19] = [
         "updatePolicy: {maxObserversAtOnce: 0}",
         "should be greater than or equal to 1",
     ),
+    ("updatePolicy: {maxObserversAtOnce: 101%}", "should match"),
     ("repair: {afterNodeLost: soon}", "should match"),
     ("storage: {whenScaledDown: Shred}", "supported values"),
     (

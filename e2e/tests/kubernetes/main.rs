@@ -13,6 +13,7 @@
 #[macro_use]
 extern crate e2e_attribute;
 
+mod absent_observers;
 mod admission;
 mod alerts;
 mod autoscaling;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use e2e::kube::bed::Plan;
 use e2e::kube::cluster::Image;
 use e2e::kube::ensemble::{Seen, Wanted};
@@ -16,6 +16,8 @@ use crate::crowd::Waits;
 use crate::{AT_REST, Stage};
 
 const OBSERVERS: u32 = 30;
+/// A third of what they take one by one: seven minutes, and the first pod's `minReadySeconds`.
+const ROLLOUT: Duration = Duration::from_secs(150);
 
 #[test]
 fn no_session_ends_in_a_leaders_crash_a_rollout_and_the_way_back_to_none() -> Result<()> {
@@ -50,12 +52,23 @@ fn no_session_ends_in_a_leaders_crash_a_rollout_and_the_way_back_to_none() -> Re
             has_changed(it).then_some(())
         })
     })?;
+    let cluster = stage.operator.cluster;
+    let image = cluster.retag(
+        &cluster.image(Image::Node)?,
+        "localhost/zookeeper-node:next",
+    )?;
+    let mut rollout = Duration::ZERO;
     trial.phase("a rollout", || {
-        ensemble.patch(&json!({"restartedAt": "once"}))?;
-        ensemble.wait_at_rest(4 * AT_REST).map(drop)
+        let begun = Instant::now();
+        ensemble.patch(&json!({"image": image}))?;
+        ensemble.wait_at_rest(4 * AT_REST)?;
+        rollout = begun.elapsed();
+        say(format!("a new image: {rollout:.1?}"));
+        Ok(())
     })?;
     trial.phase("30 to 0 observers", || ensemble.scale(0))?;
     verdict(&trial.end_all_moved()?)?;
+    ensure!(rollout <= ROLLOUT, "the rollout took {rollout:?}");
     stage.passed()
 }
 

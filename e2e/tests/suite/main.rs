@@ -17,6 +17,7 @@ mod kill;
 mod mixed;
 mod observers;
 mod operator;
+mod operator_rollout;
 mod operator_tls;
 mod outside;
 mod page;

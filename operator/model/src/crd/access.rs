@@ -40,7 +40,8 @@ pub struct ServicesSpec {
     /// List the members' client addresses in `/zookeeper/config`. Curator then uses them in place
     /// of the address that it was given. Defaults to false if there are `externalNames`, or if a
     /// Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a new ensemble lists
-    /// none, and one that lists some lists all.
+    /// none, and one that lists some lists all. Beyond twelve members, one entry with the address
+    /// of their Service stands for all observers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advertise_members: Option<bool>,
 }

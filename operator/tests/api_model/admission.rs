@@ -16,6 +16,8 @@ pub struct Policies {
     pub required_label: Option<&'static str>,
     /// The image of a sidecar that a webhook adds to the members' pods.
     pub injected: Option<&'static str>,
+    /// True if the API server is too old for VolumeAttributesClasses, and drops them silently.
+    pub drops_attributes: bool,
     /// True if the webhook for pods does not answer.
     pub is_webhook_down: bool,
 }
@@ -94,7 +96,12 @@ impl World {
             ("pods", "limits.memory", self.policies.memory, memory_of),
             (CLAIMS, CLAIMS, self.claims_quota.map(|it| it as u64), |_| 1),
         ];
-        let used = |of: Share| self.store.all(resource).map(|(_, it)| of(it)).sum();
+        // A pod counts only until its containers have ended.
+        let live = || {
+            let all = self.store.all(resource);
+            all.filter(|(_, it)| it["status"]["phase"] != "Succeeded")
+        };
+        let used = |of: Share| live().map(|(_, it)| of(it)).sum();
         all.into_iter()
             .filter(|(counted, ..)| *counted == resource)
             .filter_map(|(_, name, hard, of)| Some((name, hard?, used(of), of)))

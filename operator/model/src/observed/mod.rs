@@ -12,6 +12,7 @@
 //! | [`Member::is_idle`] | has served nobody for a while | if it restarts out of turn |
 //! | [`Member::is_cut_off`] | is silent, as is its node | if it may serve though it seems idle |
 
+mod absence;
 mod addresses;
 pub mod backup;
 pub mod certificates;
@@ -34,6 +35,7 @@ use self::certificates::Certificates;
 use self::recovery::{Disk, Recovery};
 use self::standby::{Follow, Position};
 
+pub(crate) use self::addresses::HOSTS_MAX;
 pub use self::members::MemberMap;
 pub use self::pod::{Canary, PodFacts, Resize, Services, Withdrawal};
 pub use self::trouble::{Disruption, Outgoing, Trouble, TroubleKind, Unrecoverable};
@@ -169,6 +171,8 @@ pub struct Member {
     pub is_being_deleted: bool,
     /// Facts about its pod.
     pub pod: PodFacts,
+    /// True if it is an observer that nothing waits for, see [`Observed::is_absent`].
+    pub is_absent: bool,
     /// Why it does not run.
     pub trouble: Option<Trouble>,
     /// The cause and remedies of that trouble. [`Self::set_trouble`] sets both.
@@ -188,6 +192,8 @@ pub struct Member {
     pub undersized: bool,
     /// An expansion of its volume that has not succeeded yet.
     pub expansion: Option<Advice>,
+    /// True if the cluster has dropped the VolumeAttributesClass from one of its claims.
+    pub lacks_attributes: bool,
     /// True if it has never run, and waits for a volume that the manifest no longer asks for.
     pub waits_for_wrong_volume: bool,
     /// Why it is to be replaced, once its successor has caught up.
@@ -431,10 +437,11 @@ impl Observed {
         })
     }
 
-    /// True if all members of the membership are ready.
+    /// True if all members of the membership are ready, apart from absent observers.
     pub fn is_whole(&self) -> bool {
-        let committed = self.in_force();
-        committed.is_some_and(|committed| committed.servers.keys().all(|id| self.ready(*id)))
+        let is_fine = |id: &ServerId| self.ready(*id) || self.is_absent(*id);
+        self.in_force()
+            .is_some_and(|it| it.servers.keys().all(is_fine))
     }
 
     /// How many transactions a member is behind the leader, if known. A learner that has taken none
@@ -492,6 +499,7 @@ impl Member {
             replaced: false,
             is_being_deleted: false,
             pod: PodFacts::default(),
+            is_absent: false,
             trouble: None,
             advice: None,
             held: None,
@@ -500,6 +508,7 @@ impl Member {
             disruption: None,
             undersized: false,
             expansion: None,
+            lacks_attributes: false,
             waits_for_wrong_volume: false,
             outgoing: None,
             has_log_volume: None,

@@ -30,12 +30,14 @@ pub(crate) mod recovery;
 mod repair;
 mod replacement;
 mod rollout;
+mod room;
 pub mod safety;
 pub(crate) mod standby;
 mod steps;
 pub(crate) mod suspension;
 pub mod take_over;
 mod tls;
+mod waves;
 mod words;
 pub mod zones;
 
@@ -62,6 +64,7 @@ pub use forecast::carry_out;
 pub use leader::MOVE_REFUSED;
 pub use mode::Mode;
 pub use repair::Blocker;
+pub(crate) use rollout::observers_before_update;
 pub use rollout::{is_for_release, is_proven, stays_behind};
 pub use standby::site::SiteWait;
 pub use suspension::wants_shipper;
@@ -156,6 +159,11 @@ pub enum Step {
     Restart {
         /// The member to restart.
         id: ServerId,
+    },
+    /// The same for several observers at once.
+    RestartObservers {
+        /// The observers.
+        ids: Vec<ServerId>,
     },
     /// Let the leader hand over, without a restart.
     MoveLeader {
@@ -353,7 +361,11 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     if plan.next.is_some() || plan.waiting.is_some() {
         plan.blocked_by = advice::of_members(observed).map(|it| it.message).collect();
-        if let Some(awaited @ Awaited::CertManager(_)) = &observed.certificates.waits_for {
+        // Members load a renewed certificate within moments, but a new CA waits for them.
+        let certificates = &observed.certificates;
+        let matters =
+            |it: &&Awaited| certificates.phase.is_some() || !matches!(it, Awaited::Members(_));
+        if let Some(awaited) = certificates.waits_for.as_ref().filter(matters) {
             let reason = Reason::Certificates(awaited.clone());
             plan.blocked_by
                 .extend((plan.waiting.as_ref() != Some(&reason)).then(|| reason.to_string()));
@@ -514,6 +526,7 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         _ if member.retired || member.lost_its_volume() => false,
         _ if observed.recovery.is_former(**id) => false,
         _ if tls::lacks_certificate(desired, observed, **id) => false,
+        _ if room::gives_way(observed, **id) => false,
         Instance::New if recovery::is_first_voter(observed, **id) => true,
         Instance::New => belongs(**id) || (member.founder && founds(**id)),
         Instance::Stopped if member.restored => {
@@ -543,11 +556,13 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
 
 /// Deletes pods that have found no node and must not run any more. Such a pod does not keep its
 /// claim from being deleted, and would start with the next claim of that name, even with a copy
-/// from a backup. No quorum relies on it.
+/// from a backup. No quorum relies on it. Those that [give way](room) to a voter go, too.
 fn stop_unscheduled(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let unwanted = observed.members.iter().filter(|(_, member)| {
+    let unwanted = observed.members.iter().filter(|(id, member)| {
         let has_no_node = member.pod.name.is_some() && member.pod.node.is_none();
-        member.instance == Instance::Failed && has_no_node && (member.retired || member.restored)
+        member.instance == Instance::Failed
+            && has_no_node
+            && (member.retired || member.restored || room::gives_way(observed, **id))
     });
     for_all(unwanted, |ids| Verdict::Do(Step::Stop { ids }))
 }
@@ -592,6 +607,15 @@ fn grow_if(observed: &Observed, holds: impl Fn(&Member) -> bool) -> Verdict {
     match members.find(|(_, member)| small(member)) {
         Some((id, _)) => Verdict::Do(Step::GrowVolume { id: *id }),
         None => Verdict::Pass,
+    }
+}
+
+/// Waits for the members that are not ready, unless all of them are absent observers.
+fn rest_unless_absent(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let mut members = observed.members.iter();
+    match members.all(|(id, it)| it.retired || it.is_absent || observed.ready(*id)) {
+        true => Verdict::Pass,
+        false => rest(cluster, desired, observed),
     }
 }
 

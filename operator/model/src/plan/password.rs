@@ -31,8 +31,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     let healthy = running(observed).filter(|id| observed.healthy(*id));
     let healthy = healthy.min_by_key(order);
     let spare = |id: &ServerId| {
-        safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
-            || safety::may_be_repaired(observed, *id)
+        safety::may_restart(observed, *id, 1).is_ok() || safety::may_be_repaired(observed, *id)
     };
     // A restart that stops the service must be needed now. The password may be accepted again, the
     // rejected change may be done, or it may wait for members that can be restarted instead.
@@ -54,10 +53,10 @@ fn is_in_every_quorum(observed: &Observed, id: ServerId) -> bool {
 
 /// True if the next step towards the wanted membership is one that only the superuser may take.
 fn needs_password(cluster: &Cluster, desired: &Desired, observed: &Observed) -> bool {
-    matches!(
-        membership::rule(cluster, desired, observed),
-        Verdict::Do(
-            Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } | Step::Remove { .. }
-        )
-    )
+    match membership::rule(cluster, desired, observed) {
+        // Being rid of observers that serve nobody is not worth an outage.
+        Verdict::Do(Step::Remove { ids, .. }) => !ids.iter().all(|id| observed.is_absent(*id)),
+        Verdict::Do(Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. }) => true,
+        _ => false,
+    }
 }

@@ -56,6 +56,9 @@ pub(crate) fn member(
             .claims()
             .any(|it| storage::new_request(cluster, it).is_some()),
         expansion: parts.claims().find_map(storage::expansion),
+        lacks_attributes: parts
+            .claims()
+            .any(|it| storage::lacks_attributes(cluster, it)),
         waits_for_wrong_volume: storage::waits_for_wrong_volume(cluster, parts),
         outgoing: outgoing::of(cluster, parts),
         has_log_volume: outgoing::has_log_volume(parts),
@@ -227,10 +230,10 @@ fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Diagnosis> {
     };
     let of_claims = || parts.claims().find_map(resize_trouble);
     let of_binding = || {
-        let of_pod = trouble::of(pod.filter(|it| node_name(it).is_none())?);
+        // Most classes make no volume until the pod has a node. Then the claim only waits for that.
+        let pod = pod.filter(|it| node_name(it).is_none() && !trouble::fits_on_no_node(it))?;
         let advice = parts.claims().find_map(storage::pending)?;
-        Some(match of_pod {
-            // Some classes make no volume until the pod has a node.
+        Some(match trouble::of(pod) {
             Some((kind, of_pod)) => (kind, advice.or(&of_pod)),
             None => (TroubleKind::Volume, advice),
         })

@@ -209,12 +209,14 @@ fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     step.map_or(Verdict::Pass, Verdict::Do)
 }
 
-/// Restarts outdated members: one at a time, except for those that serve nobody.
-fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+/// Restarts outdated members: observers in waves, and voters one at a time, except for those that
+/// serve nobody.
+fn restart(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let member = |id: &ServerId| observed.members.get(id);
     let stale = rollout::running(observed).filter(|id| member(id).is_some_and(|it| it.stale_file));
     let listed = || observed.initial.iter().flat_map(|it| it.servers.keys());
-    let is_spare = |id: &ServerId| listed().all(|other| other == id || observed.ready(*other));
+    let is_fine = |id: &ServerId| observed.ready(*id) || observed.is_absent(*id);
+    let is_spare = |id: &ServerId| listed().all(|other| other == id || is_fine(other));
     let mut due = rollout::due(desired, observed).chain(stale);
     let id = due.find(|id| member(id).is_some_and(Member::is_idle) || is_spare(id));
     let Some(id) = id else {
@@ -226,7 +228,12 @@ fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
             step: step.to_string(),
             why,
         }),
-        _ => Verdict::Do(step),
+        _ => {
+            let due = rollout::due(desired, observed);
+            let wave = rollout::with_others(cluster, desired, observed, id, due);
+            // If only its file is stale, it is in no wave.
+            Verdict::Do(wave.unwrap_or(step))
+        }
     }
 }
 

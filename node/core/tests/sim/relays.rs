@@ -294,17 +294,30 @@ fn an_observer_that_keeps_changing_its_master_keeps_no_dead_session() {
 }
 
 #[test]
-fn observers_stay_with_their_masters_while_the_leader_is_slow() {
-    let mut world = story(4000);
-    world.bandwidth.rates.insert(LEADER, 8000);
-    world.bandwidth.is_on = true;
-    let is_late = |it: &World| it.peer(OBSERVER).leader_heard_at().0 + 950 < it.now;
-    while !is_late(&world) {
-        world.propose(LEADER);
-        world.run_for(20);
+fn observers_leave_their_master_only_if_another_is_faster() {
+    let two = ServerId(2);
+    for (slow, observers) in [
+        (&[FOLLOWER][..], [0, 6, 0]),
+        (&[FOLLOWER, two], [3, 3, 0]),
+        (&[LEADER], [3, 3, 0]),
+    ] {
+        let mut world = story(4000);
+        world.bandwidth.is_on = true;
+        world
+            .bandwidth
+            .rates
+            .extend(slow.iter().map(|id| (*id, 6000)));
+        let (until, mut longest_ms) = (world.now + 2500, 0);
+        while world.now < until {
+            world.propose(LEADER);
+            world.run_for(20);
+            longest_ms = longest_ms.max(world.now - world.peer(OBSERVER).leader_heard_at().0);
+        }
+        assert!(longest_ms >= 850, "{slow:?}: it lags by {longest_ms} ms");
+        assert_eq!(observers_of_voters(&world), observers, "{slow:?}");
+        let has_left = world.nodes[&OBSERVER].left.contains(&LeaveCause::Slow);
+        assert_eq!(has_left, slow == [FOLLOWER], "{slow:?}");
     }
-    assert!(!world.nodes[&OBSERVER].left.contains(&LeaveCause::Slow));
-    assert_eq!(observers_of_voters(&world), [3, 3, 0]);
 }
 
 #[test]

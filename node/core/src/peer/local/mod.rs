@@ -171,8 +171,8 @@ pub(crate) struct Local {
     /// See [`Peer::leader_heard_at`](crate::peer::Peer::leader_heard_at).
     pub(crate) leader_heard_at: Time,
     /// An old lease says nothing about the connection before this time: it did not serve yet, or
-    /// this process stood still.
-    pub(crate) excused_until: Time,
+    /// this process stood still. `None` if it gets no leases.
+    pub(crate) lag_counts_from: Option<Time>,
     /// The observer masters that it has left as slow and not used since, each with the time until
     /// which it stays away.
     pub(crate) slow_masters: BTreeMap<ServerId, Time>,
@@ -261,7 +261,7 @@ impl Local {
             avoided: BTreeMap::new(),
             successor: None,
             leader_heard_at: now,
-            excused_until: now,
+            lag_counts_from: None,
             slow_masters: BTreeMap::new(),
             setbacks: 0,
             slow_attempts: 0,

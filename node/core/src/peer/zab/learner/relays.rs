@@ -118,7 +118,7 @@ impl Learner {
         self.search.close(cx.effects);
         self.search.probe = None;
         let better = match self.slow_master(cx) {
-            Some(slow) => Some(self.way_out(cx, slow)),
+            Some(slow) => self.way_out(cx, slow),
             None => self.way_back(cx),
         };
         let Some(better) = better else { return };
@@ -139,16 +139,18 @@ impl Learner {
         self.relay.filter(|_| is_late)
     }
 
-    /// The server to try in place of a slow master. The leader takes anybody, even if it is the slow
-    /// one. So it comes last, and there the search ends if this server's own link is to blame.
-    fn way_out(&mut self, cx: &Context<'_>, slow: ServerId) -> ServerId {
+    /// The server to try in place of a slow master. That is the leader only if there is no other
+    /// follower: writes that are too much for the followers' links would be too much for its own.
+    fn way_out(&mut self, cx: &Context<'_>, slow: ServerId) -> Option<ServerId> {
         self.search.flee_at = cx.now.after(cx.local.timing.connect_ms);
         self.search.probe_at = cx.now.after(cx.local.timing.init_ms());
         let mut others = followers(cx.local, self.leader);
-        others.retain(|id| *id != slow && !cx.local.is_slow_master(cx.now, *id));
-        self.search
-            .next_of(cx.local, &others)
-            .unwrap_or(self.leader)
+        others.retain(|id| *id != slow);
+        if others.is_empty() {
+            return Some(self.leader);
+        }
+        others.retain(|id| !cx.local.is_slow_master(cx.now, *id));
+        self.search.next_of(cx.local, &others)
     }
 
     /// The server to try if this one does not learn from its own master.

@@ -295,7 +295,7 @@ impl Learner {
             return Ok(());
         }
         self.state = State::Broadcasting;
-        cx.local.excused_until = cx.now;
+        cx.local.lag_counts_from = self.feature_level.has(Extension::Leases).then_some(cx.now);
         cx.local
             .slow_masters
             .retain(|id, _| Some(*id) != self.relay);

@@ -21,7 +21,10 @@ impl Relay {
                 Packet::ObserverInfo {
                     accepted_epoch,
                     info,
-                } if self.unidentified.contains_key(&link) && admits(cx, accepted_epoch, &info) => {
+                } if self.unidentified.contains_key(&link)
+                    && !self.is_late(cx)
+                    && admits(cx, accepted_epoch, &info) =>
+                {
                     self.introduce(cx, link, &info)
                 }
                 Packet::ObserverInfo { info, .. } | Packet::FollowerInfo { info, .. } => {
@@ -65,6 +68,16 @@ impl Relay {
             (LearnerState::Active, Packet::Ack(_)) => {}
             _ => self.drop_link(link, DropCause::Protocol, cx.effects),
         }
+    }
+
+    /// True if an observer would gain nothing here, because this server lags itself, or all of its
+    /// observers do. So nobody changes masters while the leader is slow, or during a burst of writes
+    /// that is too much for all masters. Half the usual lag counts, as they may not get late together.
+    fn is_late(&self, cx: &Context<'_>) -> bool {
+        let in_step_at = self.active().map(|it| it.asked_at).max();
+        let is_congested =
+            in_step_at.is_some_and(|at| at.after(cx.local.timing.late_ms() / 2) <= cx.now);
+        is_congested || cx.local.late_from() <= cx.now
     }
 
     fn introduce(&mut self, cx: &mut Context<'_>, link: LinkId, info: &LearnerInfo) {
@@ -152,11 +165,9 @@ pub(super) fn awaits_history(learner: &LearnerLink, local: &Local) -> Option<Zxi
 }
 
 /// True if an observer can learn from this server. A voter needs the leader, and one that knows
-/// more needs another server. If this server is late itself, the observer would gain nothing. So
-/// nobody changes masters while the leader is slow.
+/// more needs another server.
 fn admits(cx: &mut Context<'_>, accepted: Epoch, info: &LearnerInfo) -> bool {
     can_be_master(cx.local)
-        && cx.now < cx.local.late_from()
         && info.id != cx.local.my_id
         && !cx.local.configs.is_voter(info.id)
         && accepted <= cx.local.current_epoch

@@ -86,7 +86,7 @@ impl Follower {
         self.hear(Packet::NewLeader { epoch, config });
         self.hear(Packet::UpToDate);
         // A follower that comes back to the same leader sends a fence.
-        if matches!(self.sent.last(), Some(Packet::Request(it)) if it.session == SessionId(0)) {
+        if matches!(self.sent.last(), Some(Packet::Request(it)) if it.session.0 == 0) {
             self.hear(Packet::Sync);
         }
         assert!(self.member.is_serving());

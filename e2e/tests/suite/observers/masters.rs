@@ -77,7 +77,6 @@ fn judge(variant: Variant) -> Result<()> {
     staying.pop();
     let tls = variant.tls.then(|| operator.dir().join("tls/client"));
     let mut bed = Bed::start(&operator.dir(), &staying, tls.as_deref())?;
-    bed.is_undisturbed("the start")?;
 
     for id in ids_of(&status, "follower").chain(ids_of(&status, "leader")) {
         restart(&mut operator, id, Signal::TERM)?;
@@ -139,6 +138,9 @@ struct Bed {
     /// The programs' ephemeral nodes make their sessions global. These only read, so theirs can stay
     /// local. They have no TLS.
     readers: Vec<Client>,
+    /// A Java that has just started needs longer for TLS than it gives one of fifteen hosts, so its
+    /// clients may connect twice.
+    events_at_start: Vec<[usize; 3]>,
 }
 
 impl Bed {
@@ -147,6 +149,7 @@ impl Bed {
         let mut bed = Self {
             programs: Vec::new(),
             readers: Vec::new(),
+            events_at_start: Vec::new(),
         };
         for (library, mut command) in commands()? {
             // Debian's C library has no TLS.
@@ -163,31 +166,31 @@ impl Bed {
             bed.readers
                 .push(Client::connect(*server, Duration::from_secs(40))?);
         }
+        bed.events_at_start = bed.count_events()?;
         Ok(bed)
     }
 
-    /// Waits until each client gets something done, and checks that it has connected only once.
-    fn is_undisturbed(&mut self, by: &str) -> Result<()> {
+    /// Waits until each client gets something done. Returns how often those of each program have
+    /// connected, lost their sessions, and missed their nodes.
+    fn count_events(&self) -> Result<Vec<[usize; 3]>> {
         let length = |(_, log): &(Child, PathBuf)| fs::read(log).map(|it| it.len());
         let lengths: Vec<_> = self.programs.iter().map(length).collect::<Result<_, _>>()?;
-        for ((_, log), before) in self.programs.iter().zip(lengths) {
-            let text = wait_for(
-                &format!("the clients in {}", log.display()),
-                MAX_WAIT,
-                || {
-                    let text = fs::read_to_string(log)?;
-                    let works = |client| text[before..].contains(&format!(" {client} versions "));
-                    Ok((0..CLIENTS).all(works).then_some(text))
-                },
-            )?;
-            let counts = ["connected", "expired", "gone"]
-                .map(|event| text.lines().filter(|line| line.ends_with(event)).count());
-            ensure!(
-                counts == [CLIENTS, 0, 0],
-                "after {by}, {} has {counts:?} connections, expiries and lost nodes",
-                log.display()
-            );
-        }
+        let count = |((_, log), before): (&(Child, PathBuf), usize)| {
+            let what = format!("the clients in {}", log.display());
+            let text = wait_for(&what, MAX_WAIT, || {
+                let text = fs::read_to_string(log)?;
+                let works = |client| text[before..].contains(&format!(" {client} versions "));
+                Ok((0..CLIENTS).all(works).then_some(text))
+            })?;
+            let count = |event| text.lines().filter(|line| line.ends_with(event)).count();
+            Ok(["connected", "expired", "gone"].map(count))
+        };
+        self.programs.iter().zip(lengths).map(count).collect()
+    }
+
+    fn is_undisturbed(&mut self, by: &str) -> Result<()> {
+        let (before, after) = (&self.events_at_start, self.count_events()?);
+        ensure!(*before == after, "after {by}, {before:?} became {after:?}");
         for reader in &mut self.readers {
             let reply = reader.call(&Request::exists("/"));
             ensure!(reply.with_context(|| format!("a reader, after {by}"))?.err == 0);

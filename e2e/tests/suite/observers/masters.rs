@@ -135,8 +135,8 @@ fn restart(operator: &mut Operator, id: u32, signal: Signal) -> Result<()> {
 /// The programs of `e2e/bed`. They end when this is dropped.
 struct Bed {
     programs: Vec<(Child, PathBuf)>,
-    /// The programs' ephemeral nodes make their sessions global. These only read, so theirs can stay
-    /// local. They have no TLS.
+    /// The programs' ephemeral nodes make their sessions global. These only read, so theirs can
+    /// stay local. They have no TLS.
     readers: Vec<Client>,
     /// A Java that has just started needs longer for TLS than it gives one of fifteen hosts, so its
     /// clients may connect twice.

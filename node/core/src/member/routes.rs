@@ -58,8 +58,9 @@ impl Member {
         if !self.returns_to_leader() || mutant!(ResentWithoutFence) {
             return self.settle(cx, records_moves);
         }
-        self.service.await_fence();
-        // The first report must name the clients that have stayed, and may be due before the answer.
+        self.service.wait_for_fence();
+        // The first report must name the clients that have stayed, and may be due before the
+        // answer.
         self.touch_connected(cx.clock.now);
         let path = "/".into();
         self.forward(cx, WriteRequest::own(FENCE, 0, &Request::Sync { path }));

@@ -122,7 +122,7 @@ impl Service {
         }
     }
 
-    pub(super) fn await_fence(&mut self) {
+    pub(super) fn wait_for_fence(&mut self) {
         self.mode = Mode::AwaitingFence;
     }
 

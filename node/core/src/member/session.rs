@@ -378,8 +378,8 @@ impl SessionTracker {
 
     /// Gives a learner's sessions to its new route.
     ///
-    /// Nobody waits for the reports of the old link from here on, though the learner still keeps its
-    /// clients by that link's lease. So each session lasts for a timeout from that link's last
+    /// Nobody waits for the reports of the old link from here on, though the learner still keeps
+    /// its clients by that link's lease. So each session lasts for a timeout from that link's last
     /// report. It gets that only once, or a learner that keeps changing its master would keep the
     /// lock of a dead client for ever.
     pub(super) fn reroute(&mut self, link: LinkId, route: Route) {

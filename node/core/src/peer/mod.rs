@@ -21,7 +21,6 @@ mod digests;
 mod early;
 pub mod effect;
 pub mod election;
-mod lag;
 mod leaving;
 mod local;
 pub mod logged_diff;

@@ -63,6 +63,16 @@ impl Peer {
         self.local.leader_heard_at
     }
 
+    /// On an observer that serves: the time from which it lags too far for new clients, unless its
+    /// lease is renewed. The members of a site share one link, so they stay ready.
+    #[must_use]
+    pub fn unready_from(&self) -> Option<Time> {
+        let observes = matches!(&self.roles.current, Role::Observing(it) if it.is_broadcasting());
+        self.local
+            .unready_from()
+            .filter(|_| observes && !self.is_site())
+    }
+
     /// The interval between a leader's pings, in ms.
     #[must_use]
     pub fn beat_ms(&self) -> u64 {

@@ -2,6 +2,7 @@
 //! vote.
 
 pub mod history_state;
+mod lag;
 mod lists;
 pub(crate) mod standby;
 
@@ -14,6 +15,7 @@ use crate::limits;
 use crate::peer::effect::{Effect, Effects, LogCommand};
 use crate::peer::election::vote::Vote;
 use crate::peer::local::history_state::{HistoryState, Recovered, Word};
+use crate::peer::local::lag::Lag;
 use crate::peer::local::lists::List;
 use crate::peer::local::standby::Standby;
 use crate::peer::timing::Timing;
@@ -170,12 +172,7 @@ pub(crate) struct Local {
     pub(crate) successor: Option<(ServerId, Time)>,
     /// See [`Peer::leader_heard_at`](crate::peer::Peer::leader_heard_at).
     pub(crate) leader_heard_at: Time,
-    /// An old lease says nothing about the connection before this time: it did not serve yet, or
-    /// this process stood still. `None` if it gets no leases.
-    pub(crate) lag_counts_from: Option<Time>,
-    /// The observer masters that it has left as slow and not used since, each with the time until
-    /// which it stays away.
-    pub(crate) slow_masters: BTreeMap<ServerId, Time>,
+    pub(crate) lag: Lag,
     /// Consecutive attempts to follow or lead that ended before this server could serve.
     pub(crate) setbacks: u32,
     /// The same, but connections that come up do not reset it, because a slow disk stays slow.
@@ -261,8 +258,7 @@ impl Local {
             avoided: BTreeMap::new(),
             successor: None,
             leader_heard_at: now,
-            lag_counts_from: None,
-            slow_masters: BTreeMap::new(),
+            lag: Lag::default(),
             setbacks: 0,
             slow_attempts: 0,
             has_served: false,

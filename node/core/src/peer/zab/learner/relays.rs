@@ -1,8 +1,8 @@
 //! An observer's choice among the observer masters.
 //!
 //! Each observer has its own master without asking anybody: see [`own_master`]. If that one does
-//! not take it, it tries the followers, and then the leader. Later it moves to its own, and it moves
-//! away from one behind which it is [late](crate::peer::lag). Its clients wait during a move, so it
+//! not take it, it tries the followers, and then the leader. Later it moves to its own, and it
+//! moves away from one behind which it is late (`local/lag`). Its clients wait during a move, so it
 //! first asks on a second connection if it would be taken.
 //!
 //! An empty observer gets the tree from a master, too, but does not serve there. Only the leader
@@ -70,7 +70,7 @@ impl Search {
         let is_up = |id: &ServerId| {
             local.links.get(id) != Some(&false)
                 && !local.avoids(now, *id)
-                && !local.is_slow_master(now, *id)
+                && !local.lag.avoids(now, *id)
         };
         let up: Vec<_> = all.iter().copied().filter(is_up).collect();
         // Right after an election, its own master may need a moment until it serves.
@@ -149,7 +149,7 @@ impl Learner {
         if others.is_empty() {
             return Some(self.leader);
         }
-        others.retain(|id| !cx.local.is_slow_master(cx.now, *id));
+        others.retain(|id| !cx.local.lag.avoids(cx.now, *id));
         self.search.next_of(cx.local, &others)
     }
 
@@ -176,8 +176,8 @@ impl Learner {
         // Only a move shows if a slow master has recovered, and the clients pay if it has not. That
         // is worth it to relieve the leader, but not to even out the followers.
         let is_suspect = match self.relay {
-            Some(_) => local.slow_masters.contains_key(&better),
-            None => local.is_slow_master(cx.now, better),
+            Some(_) => local.lag.suspects(better),
+            None => local.lag.avoids(cx.now, better),
         };
         (!is_suspect).then_some(better)
     }

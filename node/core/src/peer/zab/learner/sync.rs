@@ -295,10 +295,8 @@ impl Learner {
             return Ok(());
         }
         self.state = State::Broadcasting;
-        cx.local.lag_counts_from = self.feature_level.has(Extension::Leases).then_some(cx.now);
-        cx.local
-            .slow_masters
-            .retain(|id, _| Some(*id) != self.relay);
+        let has_leases = self.feature_level.has(Extension::Leases);
+        cx.local.lag.begin(cx.now, self.relay, has_leases);
         #[cfg(feature = "mutants")]
         let applied = cx.local.history.applied();
         self.apply(cx);

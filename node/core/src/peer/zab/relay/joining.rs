@@ -71,13 +71,13 @@ impl Relay {
     }
 
     /// True if an observer would gain nothing here, because this server lags itself, or all of its
-    /// observers do. So nobody changes masters while the leader is slow, or during a burst of writes
-    /// that is too much for all masters. Half the usual lag counts, as they may not get late together.
+    /// observers do. So nobody changes masters while the leader is slow, or during a burst of
+    /// writes that is too much for all masters. Half the usual lag counts, because the caller may
+    /// be the first to get late.
     fn is_late(&self, cx: &Context<'_>) -> bool {
-        let in_step_at = self.active().map(|it| it.asked_at).max();
-        let is_congested =
-            in_step_at.is_some_and(|at| at.after(cx.local.timing.late_ms() / 2) <= cx.now);
-        is_congested || cx.local.late_from() <= cx.now
+        let of_observers = self.active().map(|it| it.asked_at).max();
+        let mut in_step_at = of_observers.into_iter().chain(cx.local.in_step_at());
+        in_step_at.any(|at| at.after(cx.local.timing.late_ms() / 2) <= cx.now)
     }
 
     fn introduce(&mut self, cx: &mut Context<'_>, link: LinkId, info: &LearnerInfo) {

@@ -44,7 +44,8 @@ impl Requests {
             Forward::Request(it) if it.op == OpCode::CreateSession as i32 => {
                 self.owners.entry(it.session).or_insert(requester);
             }
-            // The leader judges it. The server may have been with another master since the handshake.
+            // The leader judges it. The server may have been with another master since the
+            // handshake.
             Forward::Request(it) if it.route != Route::NONE => {}
             Forward::Request(it) => {
                 return self

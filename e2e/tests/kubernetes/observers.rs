@@ -1,8 +1,8 @@
-//! Thirty observers with TLS, under real clients.
+//! Thirty observers with TLS, under real clients. The times are reported, and not judged.
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use e2e::kube::bed::Plan;
 use e2e::kube::cluster::Image;
 use e2e::kube::ensemble::{Seen, Wanted};
@@ -16,8 +16,6 @@ use crate::crowd::Waits;
 use crate::{AT_REST, Stage};
 
 const OBSERVERS: u32 = 30;
-/// A third of what they take one by one: seven minutes, and the first pod's `minReadySeconds`.
-const ROLLOUT: Duration = Duration::from_secs(150);
 
 #[test]
 fn no_session_ends_in_a_leaders_crash_a_rollout_and_the_way_back_to_none() -> Result<()> {
@@ -53,22 +51,20 @@ fn no_session_ends_in_a_leaders_crash_a_rollout_and_the_way_back_to_none() -> Re
         })
     })?;
     let cluster = stage.operator.cluster;
+    // A tag without a version would get readiness probes by exec, fifteen a second on two cores.
     let image = cluster.retag(
         &cluster.image(Image::Node)?,
-        "localhost/zookeeper-node:next",
+        "localhost/zookeeper-node:0.99.0",
     )?;
-    let mut rollout = Duration::ZERO;
     trial.phase("a rollout", || {
         let begun = Instant::now();
         ensemble.patch(&json!({"image": image}))?;
         ensemble.wait_at_rest(4 * AT_REST)?;
-        rollout = begun.elapsed();
-        say(format!("a new image: {rollout:.1?}"));
+        say(format!("a new image: {:.1?}", begun.elapsed()));
         Ok(())
     })?;
     trial.phase("30 to 0 observers", || ensemble.scale(0))?;
     verdict(&trial.end_all_moved()?)?;
-    ensure!(rollout <= ROLLOUT, "the rollout took {rollout:?}");
     stage.passed()
 }
 

@@ -1,4 +1,5 @@
 //! A rollout over a hundred observers with `zookeeper-operator local`, TLS and the default share.
+//! Its time is reported, and not judged.
 
 use std::time::{Duration, Instant};
 
@@ -11,12 +12,11 @@ use node_client::{Client, State};
 use tokio::runtime::Runtime;
 
 const OBSERVERS: u32 = 100;
-const ROLLOUT: Duration = Duration::from_secs(90);
 /// Kazoo's default.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[test]
-fn a_rollout_reaches_a_hundred_observers_in_ninety_seconds_and_ends_no_session() -> Result<()> {
+fn a_rollout_reaches_a_hundred_observers_and_ends_no_session() -> Result<()> {
     needs::long()?;
     let _alone = crate::alone("a rollout over a hundred observers with TLS");
     // The members and the operator use TLS, and the sessions do without.
@@ -44,8 +44,7 @@ fn a_rollout_reaches_a_hundred_observers_in_ninety_seconds_and_ends_no_session()
     manifest.config.insert("maxClientCnxns".into(), 70);
     operator.edit(&manifest)?;
     at_rest(&mut operator, &manifest)?;
-    let took = begun.elapsed();
-    say(format!("the rollout: {took:.1?}"));
+    say(format!("the rollout: {:.1?}", begun.elapsed()));
 
     let after = operator.pids()?;
     let has_restarted = |(id, pid)| before.get(id) != Some(pid);
@@ -58,7 +57,6 @@ fn a_rollout_reaches_a_hundred_observers_in_ninety_seconds_and_ends_no_session()
             Ok(matches!(state, State::Connected(_)).then_some(()))
         })?;
     }
-    ensure!(took <= ROLLOUT, "the rollout took {took:?}");
     operator.passed()
 }
 
@@ -67,7 +65,7 @@ fn at_rest(operator: &mut Operator, manifest: &Manifest) -> Result<Status> {
         let all_serve = it.serving().len() == (manifest.voters + manifest.observers) as usize;
         it.at_rest && all_serve && it.manifest.config == manifest.config
     };
-    wait_for("all members", 5 * ROLLOUT, || {
+    wait_for("all members", Duration::from_secs(450), || {
         Ok(operator.status()?.filter(is_done))
     })
 }

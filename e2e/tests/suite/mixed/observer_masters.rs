@@ -67,7 +67,9 @@ fn kill_a_master_under_load(mut ensemble: Ensemble) -> Result<()> {
     let counts = ensemble.wait_observer_masters()?;
     let writers = Writers::start(&observers, 8)?;
     writers.wait_progress(40, MAX_WAIT)?;
-    let (_, master) = counts.into_iter().zip(1..).max().expect("there are voters");
+    let (behind, master) = counts.into_iter().zip(1..).max().expect("there are voters");
+    // Reconnects would not show it: the clients of our observers notice no change of the master.
+    ensure!(behind > 0, "no observer is behind that master");
     ensemble.server(master).kill()?;
     ensemble.wait_observer_masters()?;
     for address in &observers {
@@ -83,10 +85,6 @@ fn kill_a_master_under_load(mut ensemble: Ensemble) -> Result<()> {
         writers,
         &[&observers[..], &[ensemble.server(leader).address()]].concat(),
     )?;
-    ensure!(
-        logs.iter().any(|log| log.reconnects > 0),
-        "no client was behind that master"
-    );
     ensure!(
         logs.iter().all(|log| log.expired == 0),
         "a session has expired"

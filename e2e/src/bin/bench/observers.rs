@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use e2e::client::Request;
-use e2e::servers::{Ensemble, Spec};
+use e2e::servers::Ensemble;
 
 use crate::args::System;
 use crate::results::Sample;
@@ -35,7 +35,12 @@ pub(crate) fn table(cx: &mut Rounds<'_>) {
             cx.run(&case, &ours, |system: System| {
                 let spec = setup::spec_of(args, system, 3, observers)
                     .setting(format!("observerMaster.minObservers={masters_from}"));
-                measure(&spec, batch, time)
+                let mut ensemble = Ensemble::start(&spec)?;
+                // Observers that found no master at their start need up to `initLimit` to move.
+                if masters_from > 0 {
+                    ensemble.wait_observer_masters()?;
+                }
+                measure(ensemble, batch, time)
             });
         }
     }
@@ -55,8 +60,7 @@ const ENSEMBLES: [(usize, usize); 9] = [
 ];
 const PACE: Duration = Duration::from_millis(50);
 
-fn measure(spec: &Spec, batch: usize, time: Duration) -> Result<Sample> {
-    let ensemble = Ensemble::start(spec)?;
+fn measure(ensemble: Ensemble, batch: usize, time: Duration) -> Result<Sample> {
     let leader = &ensemble.servers[ensemble.wait_leader()? as usize - 1];
     let pid = leader.pid().context("the leader has ended")?;
     let mut client = setup::connect(leader.address())?;
@@ -72,7 +76,7 @@ fn measure(spec: &Spec, batch: usize, time: Duration) -> Result<Sample> {
         }
         Ok(writes as f64)
     };
-    // Observers that started before their masters move to them meanwhile.
+    // The first writes begin a log file on each server.
     write_for(Duration::from_secs(3))?;
     let (bytes_before, cpu_before) = (bytes_sent(pid)?, cpu_us(pid)?);
     let writes = write_for(time)?;

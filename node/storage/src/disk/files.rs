@@ -83,12 +83,23 @@ pub trait FileSystem: Debug + Send + Sync {
 
 /// A held lock. It ends when this value is dropped, or when the process ends in any way.
 #[derive(Debug)]
-pub struct Lock(#[expect(dead_code, reason = "the lock is held by the open files")] Vec<File>);
+pub struct Lock(Vec<File>);
 
 impl Lock {
     /// Lock of a disk that no other process can reach.
     pub(crate) fn private() -> Self {
         Self(Vec::new())
+    }
+}
+
+impl Drop for Lock {
+    /// Closing the files is not enough. A child that another thread has just forked shares them,
+    /// and would keep the lock until its `exec`.
+    fn drop(&mut self) {
+        for file in &self.0 {
+            // It fails on a file system without locks, where there is nothing to release.
+            let _ = file.unlock();
+        }
     }
 }
 
@@ -566,6 +577,17 @@ mod tests {
         let refusal = File::open("/proc").unwrap().sync_all().unwrap_err();
         assert!(is_unsupported(&refusal), "{refusal}");
         RealFiles.sync_dir(Path::new("/proc")).unwrap();
+    }
+
+    #[test]
+    fn a_lock_ends_though_a_child_still_shares_its_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("lock");
+        let lock = RealFiles.lock(&path).unwrap();
+        let _shared = Vec::from_iter(lock.0.iter().map(|it| it.try_clone().unwrap()));
+        assert!(RealFiles.lock(&path).is_err());
+        drop(lock);
+        RealFiles.lock(&path).unwrap();
     }
 
     #[test]

@@ -82,7 +82,7 @@ fn disputed_node(
     received: &mut Received,
     rest: &[TxnEntry],
 ) -> anyhow::Result<Option<String>> {
-    let mut dispute = Dispute::new(old.tree(), old.last_zxid());
+    let mut dispute = Dispute::new(old.tree());
     match received {
         Received::Loaded(snapshot) => dispute.feed_tree(&snapshot.tree),
         Received::Spooled(spool, _) => spool.compare(&mut dispute).map_err(unreadable)?,

@@ -18,13 +18,15 @@ fn only_two_results_of_one_transaction_are_a_dispute() {
         // A bit has flipped: in the data, in the name, or in the path of a delete.
         ("+a:x", "+a:y +b:z", Some("/p/a")),
         ("+a:x =a:y", "+a:x =a:z .:", Some("/p/a")),
-        ("+a:x", "+c:x +b:z", Some("/p/a")),
+        ("+a:x", "+c:x", Some("/p/a")),
+        ("+a:x", "+c:x +b:z", Some("/p/c")),
+        ("+a:x +b:y", "+c:x +b:y +d:z", Some("/p/c")),
         ("+a:x +b:y -b:", "+a:x +b:y -a:", Some("/p/a")),
     ];
     for (our_steps, their_steps, expected) in cases {
         let ours = played(our_steps).0;
         let mut theirs = played(their_steps).0;
-        let begin = || Dispute::new(ours.tree(), ours.last_zxid());
+        let begin = || Dispute::new(ours.tree());
 
         let mut loaded = begin();
         loaded.feed_tree(theirs.tree());
@@ -38,6 +40,18 @@ fn only_two_results_of_one_transaction_are_a_dispute() {
             assert_eq!(found.as_deref(), expected, "{our_steps} | {their_steps}");
         }
     }
+}
+
+#[test]
+fn the_only_node_of_a_tree_can_be_in_dispute() {
+    let [ours, theirs] = ["/a", "/c"].map(|path| {
+        let mut world = World::new();
+        world.plain(path, "x");
+        world.0
+    });
+    let mut dispute = Dispute::new(ours.tree());
+    dispute.feed_tree(theirs.tree());
+    assert_eq!(dispute.finish(&[]).as_deref(), Some("/a"));
 }
 
 fn played(steps: &str) -> World {

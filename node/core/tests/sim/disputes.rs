@@ -23,7 +23,7 @@ impl World {
         let old = &mut self.nodes.get_mut(&id).unwrap().tree.replica;
         let disputed = compare_after.and_then(|unapplied| {
             old.replay(&decoded(&unapplied));
-            let mut dispute = Dispute::new(old.tree(), old.last_zxid());
+            let mut dispute = Dispute::new(old.tree());
             dispute.feed_tree(new.replica.tree());
             dispute.finish(&decoded(&rest))
         });

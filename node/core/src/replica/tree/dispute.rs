@@ -4,7 +4,13 @@
 //! snapshot, and then all digests agree. This is the last moment at which anybody can notice.
 //!
 //! The trees are at different transactions, and ours may hold some that were never committed. So
-//! only the results of one and the same transaction are compared. Its zxid and time identify it.
+//! there are two rules, and neither guesses:
+//!
+//! 1. **Data.** One and the same write has left the same data. Its zxid and time identify it.
+//! 2. **Names.** A tree has each node whose creation is in both histories, unless it has changed
+//!    the node's siblings after those histories parted.
+//!
+//! The leader's history is committed, so ours has all of it up to our last transaction.
 
 use std::collections::BTreeSet;
 
@@ -23,11 +29,21 @@ pub struct Dispute<'a> {
 #[derive(Debug)]
 struct Findings<'a> {
     ours: &'a DataTree,
-    last_zxid: Zxid,
+    /// Our last create or delete. The tree's last zxid would not do: it may be the start of an
+    /// epoch that was never established.
+    our_last: Zxid,
+    /// The leader's last create or delete up to there. Both histories have it, and all before it.
+    shared: Zxid,
+    /// True once both trees have a node from the same transaction. In another ensemble's history,
+    /// the same zxids mean nothing.
+    are_related: bool,
+    /// The zxid and time of our newest node. They show that even if its name is wrong.
+    our_newest: (Zxid, i64),
     /// By our slots.
     twins: Vec<Twin>,
-    /// The leader's nodes that we lack, though we have come past their creation.
-    strays: BTreeSet<Origin>,
+    /// A node that only the leader has, with our last change to its siblings. The one with the
+    /// oldest change is enough, because that is the hardest to explain.
+    stray: Option<(Zxid, String)>,
     /// A node to which the same write has given other data.
     changed: Option<NodeId>,
 }
@@ -36,31 +52,27 @@ struct Findings<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Twin {
     Missing,
-    Present,
-    /// The same transaction was the last to add or remove a child.
-    WithSameChildren,
-}
-
-/// All that is left to recognize a node by, if a bit has flipped in its path.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Origin {
-    czxid: Zxid,
-    ctime: i64,
-    path_len: usize,
-    data_hash: u32,
+    /// It has added or removed a child later than we could know.
+    Ahead,
+    /// We have all of its changes to the children.
+    Known,
 }
 
 impl<'a> Dispute<'a> {
-    /// Begins with our tree, and the last transaction in it.
+    /// Begins with our tree.
     #[must_use]
-    pub fn new(ours: &'a DataTree, last_zxid: Zxid) -> Self {
+    pub fn new(ours: &'a DataTree) -> Self {
+        let stats = || occupied(ours).map(|id| ours.nodes.stat(id));
         Self {
             skimmer: Skimmer::default(),
             findings: Findings {
                 ours,
-                last_zxid,
+                our_last: stats().map(|it| it.pzxid).max().unwrap_or_default(),
+                shared: Zxid::ZERO,
+                are_related: false,
+                our_newest: stats().map(|it| birth(&it)).max().unwrap_or_default(),
                 twins: vec![Twin::Missing; ours.nodes.end() as usize],
-                strays: BTreeSet::new(),
+                stray: None,
                 changed: None,
             },
         }
@@ -91,102 +103,115 @@ impl<'a> Dispute<'a> {
         for entry in rest {
             findings.transaction(&entry.header, &entry.txn, &mut BTreeSet::new());
         }
-        let lost = || occupied(findings.ours).find(|id| findings.is_lost(*id));
-        let found = findings.changed.or_else(lost);
-        let found = found.filter(|_| !mutant!(SnapshotIsNeverDisputed))?;
-        Some(findings.ours.path_of(found))
+        let changed = findings.changed.map(|id| findings.ours.path_of(id));
+        let found = changed.or_else(|| findings.unexplained_name());
+        found.filter(|_| !mutant!(SnapshotIsNeverDisputed))
     }
 }
 
 impl Findings<'_> {
     fn node(&mut self, path: &[u8], data: Option<&[u8]>, theirs: &StatPersisted) {
-        if theirs.czxid > self.last_zxid {
+        if theirs.czxid > self.our_last {
             return;
         }
-        let Some(id) = self.ours.nodes.find(path) else {
-            if self.strays.len() < STRAYS_MAX {
-                self.strays.insert(Origin::of(path.len(), data, theirs));
-            }
+        let is_known = theirs.pzxid <= self.our_last;
+        let newest = if is_known { theirs.pzxid } else { theirs.czxid };
+        self.shared = self.shared.max(newest);
+        let twin = self.ours.nodes.find(path);
+        let ours = twin.map_or(self.our_newest, |id| birth(&self.ours.nodes.stat(id)));
+        // Every tree begins with the same nodes, which have no transaction.
+        self.are_related |= theirs.czxid != Zxid::ZERO && birth(theirs) == ours;
+        let Some(id) = twin else {
+            return self.note_stray(path);
+        };
+        self.twins[id.0 as usize] = if is_known { Twin::Known } else { Twin::Ahead };
+        self.compare_data(id, path, data, theirs);
+    }
+
+    fn note_stray(&mut self, path: &[u8]) {
+        let slash = path.iter().rposition(|byte| *byte == b'/');
+        // If we lack the parent, too, that one is judged instead.
+        let Some(parent) = slash.and_then(|at| self.ours.nodes.find(&path[..at])) else {
             return;
         };
-        self.twins[id.0 as usize] = Twin::Present;
-        // Servers change their own nodes without a transaction.
-        if digest::is_excluded(path) {
-            return;
+        let changed_at = self.ours.nodes.stat(parent).pzxid;
+        if self.stray.as_ref().is_none_or(|(at, _)| changed_at < *at) {
+            self.stray = Some((changed_at, String::from_utf8_lossy(path).into_owned()));
         }
-        let ours = self.ours.nodes.stat(id);
+    }
+
+    fn compare_data(
+        &mut self,
+        id: NodeId,
+        path: &[u8],
+        data: Option<&[u8]>,
+        theirs: &StatPersisted,
+    ) {
         let last_write = |it: &StatPersisted| (it.mzxid, it.mtime, it.version);
-        if last_write(&ours) == last_write(theirs)
+        // Servers change their own nodes without a transaction.
+        if !digest::is_excluded(path)
+            && last_write(&self.ours.nodes.stat(id)) == last_write(theirs)
             && self.ours.nodes.data(id).unwrap_or_default() != data.unwrap_or_default()
         {
             self.changed = Some(id);
-        }
-        // The root has no time, so in another history it may have these numbers by chance.
-        let children = |it: &StatPersisted| (it.czxid, it.ctime, it.pzxid, it.cversion);
-        if children(&ours) == children(theirs) && ours.czxid != Zxid::ZERO {
-            self.twins[id.0 as usize] = Twin::WithSameChildren;
         }
     }
 
     /// Only the last write of a `multi` to a path is in a tree, so this goes backwards.
     fn transaction<'t>(&mut self, header: &TxnHeader, txn: &'t Txn, later: &mut BTreeSet<&'t str>) {
-        let mut stat = StatPersisted {
-            mzxid: header.zxid,
-            mtime: header.time,
-            ..StatPersisted::default()
-        };
-        match txn {
+        let (path, data, version) = match txn {
             Txn::Multi(txns) => {
-                for txn in txns.iter().rev() {
-                    self.transaction(header, txn, later);
-                }
+                let backwards = txns.iter().rev();
+                return backwards.for_each(|txn| self.transaction(header, txn, later));
             }
-            Txn::Create(made) if later.insert(&made.path) => {
-                stat.czxid = header.zxid;
-                stat.ctime = header.time;
-                self.node(made.path.as_bytes(), made.data.as_deref(), &stat);
-            }
+            Txn::Create(made) => (&made.path, &made.data, 0),
             Txn::SetData {
                 path,
                 data,
                 version,
-            } if later.insert(path) => {
-                stat.version = *version;
-                self.node(path.as_bytes(), data.as_deref(), &stat);
-            }
-            _ => {}
+            } => (path, data, *version),
+            _ => return,
+        };
+        let stat = StatPersisted {
+            mzxid: header.zxid,
+            mtime: header.time,
+            version,
+            ..StatPersisted::default()
+        };
+        if later.insert(path)
+            && let Some(id) = self.ours.nodes.find(path.as_bytes())
+        {
+            self.compare_data(id, path.as_bytes(), data.as_deref(), &stat);
         }
     }
 
-    /// True if the leader lacks our node, and no delete explains that.
+    /// A node that one of the trees lacks, though it cannot have deleted it.
+    fn unexplained_name(&self) -> Option<String> {
+        if !self.are_related {
+            return None;
+        }
+        let lost = occupied(self.ours).find(|id| self.is_lost(*id));
+        let stray = self.stray.clone().filter(|(at, _)| *at <= self.shared);
+        lost.map(|id| self.ours.path_of(id))
+            .or(stray.map(|(_, path)| path))
+    }
+
     fn is_lost(&self, id: NodeId) -> bool {
         let nodes = &self.ours.nodes;
         let twin = |id: NodeId| self.twins[id.0 as usize];
-        // A recovery drops the ephemeral nodes without a transaction.
-        if twin(id) != Twin::Missing || matches!(self.ours.owner_of(id), Owner::Session(_)) {
-            return false;
-        }
-        let origin = || Origin::of(nodes.path_len(id), nodes.data(id), &nodes.stat(id));
-        nodes.parent(id).map(twin) == Some(Twin::WithSameChildren)
-            || !self.strays.is_empty() && self.strays.contains(&origin())
+        twin(id) == Twin::Missing
+            && nodes.stat(id).czxid <= self.shared
+            && nodes.parent(id).map(twin) == Some(Twin::Known)
+            // A recovery drops the ephemeral nodes without a transaction.
+            && !matches!(self.ours.owner_of(id), Owner::Session(_))
     }
 }
 
-impl Origin {
-    fn of(path_len: usize, data: Option<&[u8]>, stat: &StatPersisted) -> Self {
-        Self {
-            czxid: stat.czxid,
-            ctime: stat.ctime,
-            path_len,
-            data_hash: crc32fast::hash(data.unwrap_or_default()),
-        }
-    }
+fn birth(stat: &StatPersisted) -> (Zxid, i64) {
+    (stat.czxid, stat.ctime)
 }
 
 fn occupied(tree: &DataTree) -> impl Iterator<Item = NodeId> {
     let slots = (0..tree.nodes.end()).map(NodeId);
     slots.filter(|id| !tree.nodes.is_vacant(*id))
 }
-
-/// Bounds the memory. Damage makes few strays, but in another history every node is one.
-const STRAYS_MAX: usize = 10_000;

@@ -5,6 +5,8 @@
 //! what does not fit. `e2e/tests/faults/memory_histories.rs` compares the counted bytes with the
 //! real ones.
 
+mod applications;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::BuildHasher;
 
@@ -110,10 +112,7 @@ const RUNAWAYS: [Runaway; 13] = [
 ];
 
 fn play(seed: u64) -> Result<(), String> {
-    let mut world = World::new(seed);
-    for path in ["/jobs", "/app", "/apps", "/apps/b1", "/apps/b2"] {
-        world.write(&create(path, 0, CreateMode::Persistent));
-    }
+    let mut world = World::with_folders(seed);
     for step in 0..8 {
         let runaway = match step {
             0 => RUNAWAYS[world.below(3)],
@@ -154,7 +153,10 @@ impl World {
         let mut world = Self {
             chance: seed << 32,
             prep: prep(),
-            replica: Replica::new(TreeOptions::default()),
+            replica: Replica::new(TreeOptions {
+                extended_types: true,
+                ..TreeOptions::default()
+            }),
             in_flight: VecDeque::new(),
             zxid: Zxid::ZERO,
             session: SessionId(1),
@@ -163,6 +165,14 @@ impl World {
             nodes: Vec::new(),
         };
         world.elect();
+        world
+    }
+
+    fn with_folders(seed: u64) -> Self {
+        let mut world = Self::new(seed);
+        for path in ["/jobs", "/app", "/apps", "/apps/b1", "/apps/b2"] {
+            world.write(&create(path, 0, CreateMode::Persistent));
+        }
         world
     }
 
@@ -360,7 +370,7 @@ fn refusal(txn: &Txn) -> Option<usize> {
 fn prep() -> Prep {
     let settings = PrepSettings {
         skip_acl: false,
-        extended_types: false,
+        extended_types: true,
         enforce_quota: false,
         ephemeral_bytes: usize::MAX,
         multi_operations: usize::MAX,
@@ -388,10 +398,14 @@ fn delete(path: &str) -> Request {
 }
 
 fn set_acl(path: String, user: &str) -> Request {
+    let (acl, version) = (own_acl(user), -1);
+    Request::SetAcl { path, acl, version }
+}
+
+fn own_acl(user: &str) -> AclList {
     let id = Id {
         scheme: "digest".into(),
         id: format!("{user}:hash"),
     };
-    let (acl, version) = (vec![Acl::open(), Acl { perms: 1, id }].into(), -1);
-    Request::SetAcl { path, acl, version }
+    vec![Acl::open(), Acl { perms: 1, id }].into()
 }

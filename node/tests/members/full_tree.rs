@@ -40,19 +40,16 @@ fn growth_is_refused_and_all_else_goes_on() {
     let client = &mut ensemble.client(1);
     assert_eq!(client.create("/a").unwrap(), 0);
     fill(client);
-    assert!(
-        ensemble
-            .count(1, "zookeeper_node_tree_bytes")
-            .abs_diff(5 << 20)
-            < 10_000
-    );
+    // The limit, and a quarter of a reserve for the runaway's place.
+    let end = (5 << 20) + (5 << 20) / 160;
+    assert!(ensemble.count(1, "zookeeper_node_tree_bytes").abs_diff(end) < 10_000);
     let id = Id {
         scheme: "digest".into(),
         id: "name:hash".into(),
     };
     let acl = vec![Acl { perms: 31, id }].into();
     let set_acl = Request::SetAcl {
-        path: "/a".into(),
+        path: "/n0000000001".into(),
         acl,
         version: -1,
     };

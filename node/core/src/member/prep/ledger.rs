@@ -1,8 +1,8 @@
 //! Tells those who fill a nearly full tree from those who have added little.
 //!
-//! A session alone does not tell, because a client can have another at any time. So each write also
-//! counts for its place in the tree, on up to three accounts for each name in its path. A write to
-//! `/jobs/run-17`, where `/jobs` is old, has these:
+//! Sessions do not tell: a client can have another at any time, and one deletes what another has
+//! made. So each node counts for its place in the tree, on up to three accounts for each name in
+//! its path. `/jobs/run-17`, where `/jobs` is old, has these:
 //!
 //! | account | shared with | may take of the reserve that is left |
 //! |---|---|---|
@@ -25,10 +25,9 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
 
 use crate::replica::tree::DataTree;
-use crate::zxid::{SessionId, Zxid};
+use crate::zxid::Zxid;
 
-/// What sessions have added since the tree became nearly full, and what places have got from the
-/// reserve.
+/// What the places in a tree have got from its reserve.
 #[derive(Debug)]
 pub(super) struct Ledger {
     /// Nodes from this zxid on are new. They open no accounts that would escape those of their
@@ -38,22 +37,21 @@ pub(super) struct Ledger {
     balances: BTreeMap<u64, Balance>,
     /// The balances before the changes of the current request.
     undo: Vec<(u64, Balance)>,
+    /// No account has more credit than this.
+    credit_max: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Balance {
-    bytes: usize,
+    /// Below zero, it is credit: the place has deleted more than it has added, and may refill.
+    bytes: isize,
     /// The reserve that was left for it at the first charge. If the share shrank with the reserve,
     /// a runaway that is stopped would come to exceed the accounts of its neighbours, too.
     left_then: usize,
 }
 
-/// The accounts of one write.
-pub(super) struct Accounts {
-    session: u64,
-    /// Each with the divisor of its share.
-    places: Vec<(u64, usize)>,
-}
+/// The accounts of one node, from the widest to the narrowest. Each has the divisor of its share.
+pub(super) struct Accounts(Vec<(u64, usize)>);
 
 impl Balance {
     /// The bytes that it may reach, while this much of the reserve is left for it.
@@ -66,7 +64,9 @@ impl Balance {
         if mutant!(SubtreeIsNotSharedOut) {
             return left;
         }
-        self.share(divisor, left).saturating_sub(self.bytes) * divisor
+        // Credit is not passed on, or a runaway could spend its neighbour's.
+        let taken = self.bytes.max(0).unsigned_abs();
+        self.share(divisor, left).saturating_sub(taken) * divisor
     }
 }
 
@@ -76,18 +76,20 @@ impl Ledger {
             since,
             balances: BTreeMap::new(),
             undo: Vec::new(),
+            credit_max: 0,
         }
     }
 
-    /// Begins a request. If there are too many accounts, this drops the smaller half, which stop
-    /// nobody.
-    pub(super) fn begin(&mut self) {
+    /// Begins a request. If there are too many accounts, this drops the smaller half, which matter
+    /// least.
+    pub(super) fn begin(&mut self, credit_max: usize) {
         self.undo = Vec::new();
+        self.credit_max = credit_max;
         if self.balances.len() > ACCOUNTS_MAX {
-            let mut all = Vec::from_iter(self.balances.values().map(|it| it.bytes));
+            let mut all = Vec::from_iter(self.balances.values().map(|it| it.bytes.abs()));
             let at = all.len() - ACCOUNTS_MAX / 2;
             let least = *all.select_nth_unstable(at).1;
-            self.balances.retain(|_, it| it.bytes > least);
+            self.balances.retain(|_, it| it.bytes.abs() > least);
         }
     }
 
@@ -98,16 +100,19 @@ impl Ledger {
         }
     }
 
-    pub(super) fn accounts(&self, tree: &DataTree, session: SessionId, path: &str) -> Accounts {
+    /// A path that ends with a slash stands for a node as the folder of others. Even if that is
+    /// old, it would otherwise share an account with all that is new beside it.
+    pub(super) fn accounts(&self, tree: &DataTree, path: &str) -> Accounts {
         let seed = tree.options().seed;
-        let (mut places, mut above, mut end, mut is_old) =
+        let (mut accounts, mut above, mut end, mut is_old) =
             (Vec::new(), seed.build_hasher(), 0, true);
-        for (depth, name) in path.split('/').skip(1).take(DEPTH_MAX).enumerate() {
+        let names = path[1..].strip_suffix('/').unwrap_or(&path[1..]).split('/');
+        for (depth, name) in names.take(DEPTH_MAX).enumerate() {
             let mut open = |kind: usize, text: &mut dyn Iterator<Item = u8>| {
                 let mut hash = above;
                 hash.write_usize(kind);
                 text.for_each(|byte| hash.write_u8(byte));
-                places.push((hash.finish(), FIRST_DIVISOR + 3 * depth + kind));
+                accounts.push((hash.finish(), FIRST_DIVISOR + 3 * depth + kind));
             };
             end += 1 + name.len();
             let was_old = |path| {
@@ -127,53 +132,52 @@ impl Ledger {
             above.write(name);
             above.write_u8(b'/');
         }
-        let session = seed.hash_one(session.0);
-        Accounts { session, places }
+        Accounts(accounts)
     }
 
     /// True if all these accounts can take more bytes, while this much of the reserve is left.
-    pub(super) fn has_added_little(&self, accounts: &Accounts, bytes: isize, left: usize) -> bool {
-        let fits = |balance: Balance, divisor, left_here| {
-            let share = balance.share(divisor, left_here);
-            balance.bytes.saturating_add_signed(bytes) <= share.min(left / 2)
-        };
-        let mut places = accounts.places.iter();
-        let left_below = places.try_fold(left, |left_here, &(account, divisor)| {
+    pub(super) fn has_room(&self, accounts: &Accounts, bytes: isize, left: usize) -> bool {
+        let mut accounts = accounts.0.iter();
+        let left_below = accounts.try_fold(left, |left_here, &(account, divisor)| {
             let balance = self.get(account);
-            fits(balance, divisor, left_here).then(|| balance.passes_on(divisor, left_here))
+            let share = balance.share(divisor, left_here).min(left / 2);
+            let fits = balance.bytes + bytes <= share.cast_signed();
+            fits.then(|| balance.passes_on(divisor, left_here))
         });
-        let places_fit = left_below.is_some() || mutant!(NewSessionIsForgiven);
-        let session = self.get(accounts.session);
-        fits(session, FIRST_DIVISOR, left) && places_fit && !mutant!(FullTreeRefusesAll)
+        let all_fit = left_below.is_some() || mutant!(NewSessionIsForgiven);
+        all_fit && !mutant!(FullTreeRefusesAll)
     }
 
-    pub(super) fn charge_session(&mut self, accounts: &Accounts, bytes: isize, left: usize) {
-        self.charge(accounts.session, bytes, left);
-    }
-
-    pub(super) fn charge_places(&mut self, accounts: &Accounts, bytes: isize, mut left: usize) {
-        for &(account, divisor) in &accounts.places {
-            let left_below = self.get(account).passes_on(divisor, left);
-            self.charge(account, bytes, left);
-            left = left_below;
+    /// Books a delete, or growth that comes from the reserve.
+    pub(super) fn book(&mut self, accounts: &Accounts, bytes: isize, mut left: usize) {
+        for &(account, divisor) in &accounts.0 {
+            let before = self.get(account);
+            let after = Balance {
+                bytes: before.bytes + bytes,
+                left_then: before.left_then.max(left),
+            };
+            self.undo.push((account, before));
+            self.set(account, after);
+            left = before.passes_on(divisor, left);
         }
     }
 
-    /// Nobody saves up: a delete only lowers an account to zero.
-    fn charge(&mut self, account: u64, bytes: isize, left: usize) {
-        let before = self.get(account);
-        if before.bytes > 0 || bytes > 0 {
-            self.undo.push((account, before));
-            let after = Balance {
-                bytes: before.bytes.saturating_add_signed(bytes),
-                left_then: before.left_then.max(left),
-            };
-            self.set(account, after);
+    /// Books growth that has found other room. It only uses up credit.
+    pub(super) fn spend_credit(&mut self, accounts: &Accounts, bytes: isize) {
+        for &(account, _) in &accounts.0 {
+            let before = self.get(account);
+            if before.bytes < 0 {
+                let bytes = (before.bytes + bytes).min(0);
+                self.undo.push((account, before));
+                self.set(account, Balance { bytes, ..before });
+            }
         }
     }
 
     fn get(&self, account: u64) -> Balance {
-        self.balances.get(&account).copied().unwrap_or_default()
+        let mut balance = self.balances.get(&account).copied().unwrap_or_default();
+        balance.bytes = balance.bytes.max(-self.credit_max.cast_signed());
+        balance
     }
 
     fn set(&mut self, account: u64, balance: Balance) {
@@ -184,7 +188,7 @@ impl Ledger {
     }
 }
 
-/// The share of a session, and of all that is new in the root.
+/// The share of all that is new in the root.
 const FIRST_DIVISOR: usize = 3;
 
 // These bound the work for one write. Applications differ early in their paths.

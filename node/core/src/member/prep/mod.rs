@@ -221,6 +221,7 @@ impl Prep {
         self.overlay.forget_applied(replica.last_zxid());
         self.growth.forget_applied(replica.last_zxid());
         self.usage.forget_applied(replica.last_zxid());
+        self.room.begin(replica, stamp.zxid);
         let txn = self.check(stamp, request, owner, replica, sessions, reconfig);
         self.grants.note(replica, stamp.zxid, &txn);
         txn
@@ -372,11 +373,8 @@ impl Check<'_> {
     ) -> Result<Txn, ErrorCode> {
         let changes = self.overlay.len();
         let mut txn = check(self);
-        if let Ok(checked) = &txn
-            && self
-                .take_room(std::slice::from_ref(checked), &[self.demand])
-                .is_err()
-        {
+        let demand = std::mem::take(&mut self.demand);
+        if txn.is_ok() && self.take_room(&[demand]).is_err() {
             txn = Err(NO_ROOM);
         }
         if txn.is_err() {

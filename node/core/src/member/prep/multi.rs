@@ -26,7 +26,7 @@ impl Check<'_> {
             }));
             demands.push(std::mem::take(&mut self.demand));
         }
-        if !failed && let Err(at) = self.take_room(&txns, &demands) {
+        if !failed && let Err(at) = self.take_room(&demands) {
             txns[at..].fill(error(ErrorCode::RUNTIME_INCONSISTENCY));
             txns[at] = error(NO_ROOM);
             failed = true;

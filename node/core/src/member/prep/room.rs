@@ -6,9 +6,9 @@
 //!
 //! ```text
 //! limit                  any write
-//! limit + 1.5 reserves   containers for locks
+//! limit + 1.5 reserves   containers for locks; ACLs that the ledger does not cover
 //! limit + 2 reserves     locks
-//! limit + 3 reserves     small writes of those who have added little: see the [`Ledger`]
+//! limit + 3 reserves     writes of those who have added little: see the [`Ledger`]
 //! ```
 //!
 //! A limit can be lowered below the tree's size. So beyond all that, locks pass while all of them
@@ -24,10 +24,9 @@ use crate::budget::{self, RESERVES};
 use crate::limits::{self, Limit};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{AclList, StatPersisted};
-use crate::proto::txn::{CreateTxn, Txn};
-use crate::replica::path;
 use crate::replica::tree::Owner;
 use crate::replica::tree::memory::{EXTRA_BYTES, acl_bytes, extra_bytes, is_plain, node_bytes};
+use crate::replica::{Replica, path};
 use crate::zxid::Zxid;
 
 /// Every client library knows this code. `QuotaExceeded` would say more, but older libraries lose
@@ -41,17 +40,22 @@ pub(super) struct Room {
     /// The growth of each proposal that the tree does not have yet, and their sum.
     proposed: VecDeque<(Zxid, usize)>,
     proposed_bytes: usize,
+    /// The tree's size with them, at the start of the current request.
+    used: usize,
     /// It exists from one reserve below the limit on, so other writes do not pay for it.
     ledger: Option<Ledger>,
 }
 
 /// The bytes that an operation adds to the tree. Deletes count as negative.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Demand {
     bytes: isize,
     /// The part of them that is in ephemeral, container or TTL nodes.
     owned: isize,
     claim: Claim,
+    /// The same by path, if there is a ledger. There each node counts with its whole ACL, shared or
+    /// not. So a delete gives back exactly what the node's writes have taken.
+    bookings: Vec<(String, isize)>,
 }
 
 /// An operation's claim to the reserves, whoever asks.
@@ -77,10 +81,25 @@ struct Tally {
 }
 
 impl Room {
-    fn forget_applied(&mut self, applied: Zxid) {
+    /// Begins the check of the request that gets this zxid.
+    #[inline]
+    pub(super) fn begin(&mut self, replica: &Replica, zxid: Zxid) {
+        let Some(limit) = self.limit else { return };
+        let applied = replica.last_zxid();
         while let Some((_, bytes)) = self.proposed.pop_front_if(|(zxid, _)| *zxid <= applied) {
             self.proposed_bytes -= bytes;
         }
+        self.used = replica.memory_bytes() + self.proposed_bytes;
+        let reserve = budget::reserve(limit);
+        if self.used + reserve <= limit {
+            self.ledger = None;
+            return;
+        }
+        // A runaway may have taken the room that a delete has freed. The refill must still leave
+        // the last reserve to the others.
+        let credit_max = (limit + 2 * reserve).saturating_sub(self.used);
+        let ledger = self.ledger.get_or_insert_with(|| Ledger::new(zxid));
+        ledger.begin(credit_max);
     }
 }
 
@@ -91,7 +110,7 @@ impl Check<'_> {
             let [old, new] = [node.data_len, data_len].map(|it| node_bytes(path, it).cast_signed());
             // The servers write the usage of a quota again, whatever a client has made of it.
             if new > old || !path.starts_with(path::QUOTA) {
-                self.count(new - old, node.stat.ephemeral_owner != 0);
+                self.count(path, new - old, node.stat.ephemeral_owner != 0);
             }
         }
     }
@@ -100,32 +119,37 @@ impl Check<'_> {
     pub(super) fn count_deleted(&mut self, path: &str, node: &Node) {
         let owner = self.owner(node);
         let bytes = node_bytes(path, node.data_len) + extra_bytes(&node.stat, owner);
-        self.count(-bytes.cast_signed(), owner != Owner::Nobody);
+        self.count(path, -bytes.cast_signed(), owner != Owner::Nobody);
+        self.book(path, || -booked_acl_bytes(&node.acl));
     }
 
     /// Counts that a node with this stat gets a child or another ACL. The first of those takes
-    /// memory for good.
-    pub(super) fn count_extra(&mut self, stat: &StatPersisted) {
+    /// memory until the node goes.
+    pub(super) fn count_extra(&mut self, path: &str, stat: &StatPersisted) {
         if is_plain(stat) && !mutant!(ExtraFieldsAreFree) {
-            self.count(EXTRA_BYTES.cast_signed(), false);
+            self.count(path, EXTRA_BYTES.cast_signed(), false);
         }
     }
 
-    /// Counts an ACL that is new to the tree.
-    pub(super) fn count_acl(&mut self, list: &AclList) {
+    /// Counts that a node gets an ACL in place of another. It only takes memory if it is new to the
+    /// tree.
+    pub(super) fn count_acl(&mut self, path: &str, old: Option<&AclList>, list: &AclList) {
         if *list != AclList::open() && self.counted_acl.as_ref() != Some(list) {
             self.counted_acl = Some(list.clone());
             if !self.replica.tree().has_acl(list) {
-                self.count(acl_bytes(list).cast_signed(), false);
+                self.demand.bytes += acl_bytes(list).cast_signed();
             }
         }
+        self.book(path, || {
+            booked_acl_bytes(list) - old.map_or(0, booked_acl_bytes)
+        });
     }
 
     /// Counts a new node.
     pub(super) fn count_created(&mut self, path: &str, node: &Node, owner: Owner) {
         let bytes = node_bytes(path, node.data_len) + extra_bytes(&node.stat, owner);
-        self.count(bytes.cast_signed(), owner != Owner::Nobody);
-        self.count_acl(&node.acl);
+        self.count(path, bytes.cast_signed(), owner != Owner::Nobody);
+        self.count_acl(path, None, &node.acl);
         let claim = match owner {
             Owner::Session(_) => Claim::Lock,
             Owner::Container => Claim::Container,
@@ -134,46 +158,40 @@ impl Check<'_> {
         // A session that runs away with such nodes must leave the reserve to the others.
         let owned = self.replica.tree().ephemeral_bytes(self.session);
         let owned = owned.saturating_add_signed(self.growth.of(&self.session));
-        if self.demand.bytes <= SMALL_BYTES && owned <= LOCKS_PER_SESSION * limits::EPHEMERAL_BYTES
-        {
+        if self.demand.bytes <= LOCK_BYTES && owned <= LOCKS_PER_SESSION * limits::EPHEMERAL_BYTES {
             self.demand.claim = claim;
         }
     }
 
-    fn count(&mut self, bytes: isize, is_owned: bool) {
+    fn count(&mut self, path: &str, bytes: isize, is_owned: bool) {
         self.demand.bytes += bytes;
         self.demand.owned += bytes * isize::from(is_owned);
+        self.book(path, || bytes);
+    }
+
+    #[inline]
+    fn book(&mut self, path: &str, bytes: impl FnOnce() -> isize) {
+        if self.room.ledger.is_none() {
+            return;
+        }
+        // A node's data and its ACL must find room together.
+        match self.demand.bookings.last_mut() {
+            Some((last, booked)) if last == path => *booked += bytes(),
+            _ => self.demand.bookings.push((path.to_owned(), bytes())),
+        }
     }
 
     /// Takes room for the operations of a request, each with its demand. The error is the position
     /// of one that does not fit.
     #[inline]
-    pub(super) fn take_room(&mut self, txns: &[Txn], demands: &[Demand]) -> Result<(), usize> {
-        match self.room.limit {
-            Some(limit) if self.room.ledger.is_some() || demands.iter().any(|it| it.bytes > 0) => {
-                self.take_room_below(limit, txns, demands)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn take_room_below(
-        &mut self,
-        limit: usize,
-        txns: &[Txn],
-        demands: &[Demand],
-    ) -> Result<(), usize> {
-        let bytes = demands
-            .iter()
-            .map(|it| it.bytes)
-            .sum::<isize>()
-            .max(0)
-            .unsigned_abs();
-        self.room.forget_applied(self.replica.last_zxid());
-        let used = self.replica.memory_bytes() + self.room.proposed_bytes;
-        if used + bytes + budget::reserve(limit) <= limit {
-            self.room.ledger = None;
-        } else if let Err(at) = self.share_out(limit, used, txns, demands) {
+    pub(super) fn take_room(&mut self, demands: &[Demand]) -> Result<(), usize> {
+        let Some(limit) = self.room.limit else {
+            return Ok(());
+        };
+        let bytes: isize = demands.iter().map(|it| it.bytes).sum();
+        let bytes = bytes.max(0).unsigned_abs();
+        let is_tight = self.room.ledger.is_some() || self.room.used + bytes > limit;
+        if is_tight && let Err(at) = self.share_out(limit, demands) {
             *self.reached = Some(Limit::Tree);
             return Err(at);
         }
@@ -186,42 +204,40 @@ impl Check<'_> {
 
     /// Judges a request to a tree that is nearly full.
     #[cold]
-    fn share_out(
-        &mut self,
-        limit: usize,
-        used: usize,
-        txns: &[Txn],
-        demands: &[Demand],
-    ) -> Result<(), usize> {
-        let (tree, session, zxid) = (self.replica.tree(), self.session, self.stamp.zxid);
+    fn share_out(&mut self, limit: usize, demands: &[Demand]) -> Result<(), usize> {
+        let (tree, zxid) = (self.replica.tree(), self.stamp.zxid);
         let mut tally = Tally {
             limit,
-            used,
+            used: self.room.used,
             owned: tree.owned_bytes() + self.room.proposed_bytes,
             freed: 0,
             freed_for_owned: 0,
         };
+        // Without one, this request alone is larger than a reserve, and has no bookings.
         let ledger = self.room.ledger.get_or_insert_with(|| Ledger::new(zxid));
-        ledger.begin();
         // Deletes come first. Then those with the least claim, so that no other takes the room that
         // they have.
-        let mut order = Vec::from_iter((0..demands.len()).filter(|at| demands[*at].bytes != 0));
+        let mut order = Vec::from_iter(0..demands.len());
         order.sort_by_key(|at| {
             let Demand { bytes, claim, .. } = demands[*at];
-            (bytes > 0, bytes <= SMALL_BYTES, claim as u8)
+            (bytes > 0, bytes <= LOCK_BYTES, claim as u8)
         });
         for at in order {
-            let (demand, left) = (demands[at], tally.shared_reserve());
-            let accounts = ledger.accounts(tree, session, path_of(&txns[at]));
-            let is_modest = demand.bytes <= SMALL_BYTES
-                && ledger.has_added_little(&accounts, demand.bytes, left);
+            let (demand, left) = (&demands[at], tally.shared_reserve());
+            let has_room = |(path, bytes): &(String, isize)| {
+                ledger.has_room(&ledger.accounts(tree, path), *bytes, left)
+            };
+            let is_modest = !demand.bookings.is_empty() && demand.bookings.iter().all(has_room);
             if !tally.take(demand, is_modest) {
                 ledger.roll_back();
                 return Err(if mutant!(MultiBlamesFirst) { 0 } else { at });
             }
-            ledger.charge_session(&accounts, demand.bytes, left);
-            if demand.bytes < 0 || is_modest && tally.used > limit {
-                ledger.charge_places(&accounts, demand.bytes, left);
+            for (path, bytes) in &demand.bookings {
+                let accounts = ledger.accounts(tree, path);
+                match *bytes < 0 || is_modest && tally.used > limit {
+                    true => ledger.book(&accounts, *bytes, left),
+                    false => ledger.spend_credit(&accounts, *bytes),
+                }
             }
         }
         Ok(())
@@ -229,17 +245,22 @@ impl Check<'_> {
 
     /// Gives the places of a closing session's nodes their bytes back.
     pub(super) fn count_closed<'p>(&mut self, paths: impl Iterator<Item = &'p String>) {
-        let Some(mut ledger) = self.room.ledger.take() else {
+        if self.room.ledger.is_none() {
             return;
-        };
-        ledger.begin();
-        for (path, node) in paths.filter_map(|path| Some((path, self.node(path)?))) {
-            let bytes =
-                node_bytes(path, node.data_len) + extra_bytes(&node.stat, self.owner(&node));
-            let accounts = ledger.accounts(self.replica.tree(), self.session, path);
-            ledger.charge_places(&accounts, -bytes.cast_signed(), 0);
         }
-        self.room.ledger = Some(ledger);
+        for path in paths {
+            if let Some(node) = self.node(path) {
+                self.count_deleted(path, &node);
+            }
+        }
+        let demand = std::mem::take(&mut self.demand);
+        self.take_room(&[demand]).expect("deletes need no room");
+    }
+}
+
+impl Demand {
+    fn booked(&self) -> isize {
+        self.bookings.iter().map(|(_, bytes)| bytes).sum()
     }
 }
 
@@ -251,7 +272,7 @@ impl Tally {
     }
 
     /// Counts an operation. False if it does not fit.
-    fn take(&mut self, demand: Demand, is_modest: bool) -> bool {
+    fn take(&mut self, demand: &Demand, is_modest: bool) -> bool {
         let reserve = budget::reserve(self.limit);
         let (bytes, owned) = (demand.bytes.unsigned_abs(), demand.owned.unsigned_abs());
         if demand.bytes < 0 {
@@ -271,11 +292,13 @@ impl Tally {
         self.used += added;
         self.owned += owned - swapped;
         let above = match demand.claim {
-            _ if is_modest => RESERVES * reserve,
+            _ if is_modest && demand.booked() >= demand.bytes => RESERVES * reserve,
             Claim::Lock => 2 * reserve,
             // Containers belong to no session, so only this keeps one client from taking the room
             // of all locks.
             Claim::Container => 3 * reserve / 2,
+            // It swaps a shared ACL for a new one, which fills no account. So only this ends it.
+            Claim::None if is_modest => 3 * reserve / 2,
             Claim::None => 0,
         };
         let are_locks_few = self.owned <= reserve || mutant!(LockReserveHasNoEnd);
@@ -286,24 +309,18 @@ impl Tally {
     }
 }
 
-/// The node that an operation changes. A list of operations ends with the topmost.
-fn path_of(txn: &Txn) -> &str {
-    match txn {
-        Txn::Create(CreateTxn { path, .. })
-        | Txn::Delete { path }
-        | Txn::DeleteContainer { path }
-        | Txn::SetData { path, .. }
-        | Txn::SetAcl { path, .. } => path,
-        Txn::Multi(txns) => txns.last().map_or("/", path_of),
-        Txn::CreateSession { .. }
-        | Txn::CloseSession { .. }
-        | Txn::Reconfig { .. }
-        | Txn::Check { .. }
-        | Txn::Error { .. } => "/",
+/// The size of an ACL in the ledger. A `multi` may delete thousands of nodes with thousands of
+/// entries each, so only the first few count.
+fn booked_acl_bytes(list: &AclList) -> isize {
+    match *list == AclList::open() {
+        true => 0,
+        false => acl_bytes(&list[..list.len().min(BOOKED_ACL_ENTRIES)]).cast_signed(),
     }
 }
 
-/// A node with 4 KiB of data fits, with its name and a short ACL.
-const SMALL_BYTES: isize = 6 * 1024;
+const BOOKED_ACL_ENTRIES: usize = 64;
+
+/// A lock with 4 KiB of data fits, with its name and a short ACL.
+const LOCK_BYTES: isize = 6 * 1024;
 
 const LOCKS_PER_SESSION: usize = 100;

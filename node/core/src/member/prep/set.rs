@@ -44,9 +44,9 @@ impl Check<'_> {
         let acl = self.fix_up(list)?;
         let mut node = self.node(&path).ok_or(ErrorCode::NO_NODE)?;
         self.permit(&node, perms::ADMIN)?;
-        self.count_extra(&node.stat);
+        self.count_extra(&path, &node.stat);
         node.stat.aversion = next_version(node.stat.aversion, version)?;
-        self.count_acl(&acl);
+        self.count_acl(&path, Some(&node.acl), &acl);
         node.acl = acl.clone();
         let version = node.stat.aversion;
         self.put(&path, Some(node));

@@ -313,10 +313,10 @@ impl AclLoader {
 }
 
 /// The memory of a list, with its slot.
-pub(crate) fn acl_bytes(list: &AclList) -> usize {
+pub(crate) fn acl_bytes(list: &[Acl]) -> usize {
     let texts = list
         .iter()
         .map(|it| allocated(it.id.scheme.len()) + allocated(it.id.id.len()));
     // The list's counters, and its place in the index.
-    allocated(32 + list.len() * size_of::<Acl>()) + texts.sum::<usize>() + size_of::<Entry>()
+    allocated(32 + size_of_val(list)) + texts.sum::<usize>() + size_of::<Entry>()
 }

@@ -182,6 +182,10 @@ mutants! {
     TrickleIsLife,
     /// A follower leaves a slow leader though the other links are no faster.
     ProbesIgnorePace,
+    /// Probes that a traffic shaper lets pass at once make up for the slow ones after them.
+    BurstPaysForProbes,
+    /// A leader counts as stalled by pings that it has sent before it could have committed.
+    OldPingsShowStall,
     /// Locks get room however much they have.
     LockReserveHasNoEnd,
     /// A `multi` may swap locks from the reserve for lasting data.
@@ -190,7 +194,7 @@ mutants! {
     ExtraFieldsAreFree,
     /// A full tree refuses the small writes of everybody.
     FullTreeRefusesAll,
-    /// A runaway gets more of the reserve with each new session.
+    /// A runaway gets more of the reserve with each write, whatever its subtree has taken.
     NewSessionIsForgiven,
     /// Runaways in some folders of a subtree can use up all of its share.
     SubtreeIsNotSharedOut,

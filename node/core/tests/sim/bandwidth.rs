@@ -28,6 +28,13 @@ pub(crate) struct Bandwidth {
     pub(crate) is_on: bool,
     /// The bytes that a server can send in a second. Its connections get equal shares.
     pub(crate) rates: BTreeMap<ServerId, u64>,
+    /// The bytes that each connection to a server brings it in a second.
+    pub(crate) inbound: BTreeMap<ServerId, u64>,
+    /// The bytes that a server may still send at full speed, before its rate counts. Nothing
+    /// refills them: a run is over long before a real shaper would have.
+    pub(crate) buckets: BTreeMap<ServerId, u64>,
+    /// True if no server's link is worse than another's, so that no leader may count as slow.
+    pub(crate) is_fair: bool,
     /// By the receiving end.
     readers: BTreeMap<End, Reader>,
 }
@@ -65,16 +72,20 @@ impl World {
             let connections = self.ends.keys().filter(|end| end.0 == from).count();
             rate / connections.max(1) as u64
         });
+        let inbound = self.bandwidth.inbound.get(&to.0).copied();
+        let share = share.into_iter().chain(inbound).min();
+        let mut left = weight(packet);
+        let mut free = self.bandwidth.take_from_bucket(from, left);
         let reader = self.bandwidth.readers.entry(to).or_insert(Reader {
             heard_at: at,
             reported_at: at,
             ..Reader::default()
         });
-        let mut left = weight(packet);
         while left > 0 {
-            let bytes = share.map_or(left, |share| left.min(share.div_ceil(20)));
+            let burst = std::mem::take(&mut free);
+            let bytes = share.map_or(left, |share| left.min(burst + share.div_ceil(20)));
             left -= bytes;
-            at += share.map_or(0, |share| bytes * 1000 / share);
+            at += share.map_or(0, |share| (bytes - burst) * 1000 / share);
             reader.unreported += bytes;
             if left == 0 && matches!(packet, Packet::Ping { .. }) {
                 reader.heard_at = at;
@@ -90,8 +101,10 @@ impl World {
         if !self.nodes[&from].reported_up.contains(&to) || self.nodes[&to].is_paused {
             return;
         }
+        let bytes = PROBE_BYTES as u64;
+        let bytes = bytes - self.bandwidth.take_from_bucket(from, bytes);
         let rate = self.bandwidth.rates.get(&from);
-        let ms = rate.map_or(0, |rate| PROBE_BYTES as u64 * 1000 / rate);
+        let ms = rate.map_or(0, |rate| bytes * 1000 / rate);
         let there = self.arrival(from, to, Port::Election) - self.now;
         let at = self.arrival(to, from, Port::Election) + there + ms;
         let (node, life, input) = (from, self.nodes[&from].life, Input::ProbeAnswered(to));
@@ -107,6 +120,18 @@ impl World {
             self.deliver_now(end, Input::LinkDown(end.2));
             self.hang_up(end);
         }
+    }
+}
+
+impl Bandwidth {
+    /// Returns how many of these bytes pass at once.
+    fn take_from_bucket(&mut self, from: ServerId, bytes: u64) -> u64 {
+        let Some(bucket) = self.buckets.get_mut(&from) else {
+            return 0;
+        };
+        let taken = bytes.min(*bucket);
+        *bucket -= taken;
+        taken
     }
 }
 

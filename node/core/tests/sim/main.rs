@@ -24,6 +24,7 @@ mod extensions;
 mod failover;
 mod faults;
 mod grants;
+mod innocence;
 mod leases;
 mod log;
 mod model;
@@ -154,6 +155,15 @@ fn clients_of_members_that_stay_up_notice_nothing() {
     let default = 0..depth::pick(4, 400);
     run_all(seeds(default), time_limit(), |seed| {
         disturbance::run(seed, traced)
+    });
+}
+
+#[test]
+fn no_safeguard_accuses_the_innocent() {
+    let traced = setting("SIM_TRACE").is_some();
+    let default = 0..depth::pick(depth::QUICK_CASES, 400);
+    run_all(seeds(default), time_limit(), |seed| {
+        innocence::run(seed, traced)
     });
 }
 

@@ -23,6 +23,7 @@ mod disputes;
 mod disturbance;
 mod faults;
 mod grants;
+mod innocence;
 mod log;
 mod model;
 mod network;
@@ -157,6 +158,9 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
         (None, Mutant::UpgradeLost | Mutant::ReadersStay) => run_with_policy(seed, traced),
         (None, Mutant::ShortStandbyLeads) => standby::run(seed, traced),
         (None, Mutant::ResentWithoutFence) => disturbance::run(seed, traced),
+        (None, Mutant::BurstPaysForProbes | Mutant::OldPingsShowStall) => {
+            innocence::run(seed, traced)
+        }
         (None, Mutant::GrantsLag) => grants::run(seed, traced),
         (None, Mutant::RestoreOutlivesLeader) => restore::run(seed, traced),
         (

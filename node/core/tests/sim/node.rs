@@ -569,6 +569,10 @@ impl World {
 
     fn role_changed(&mut self, id: ServerId, role: &RoleInfo) {
         self.checkers.role_changed(id, role);
+        assert!(
+            !self.bandwidth.is_fair || !role.why.contains("much faster"),
+            "{id} gives up a leader whose link is like its own"
+        );
         let node = self.nodes.get_mut(&id).unwrap();
         node.leads = is_established(role);
         self.standby_keeps_its_place(id, role);

@@ -26,7 +26,7 @@ use crate::scenario::{RECOVERY_MS, THREE, has_lost_its_quorum, heal, settle};
 use crate::stories::come_to;
 use crate::world::{Setup, TIMING, World};
 
-const SYNC_MS: u64 = TIMING.tick_ms * TIMING.sync_limit as u64;
+pub(crate) const SYNC_MS: u64 = TIMING.tick_ms * TIMING.sync_limit as u64;
 
 /// A leader rests for up to a minute between two digests.
 const COMPARISON_MS: u64 = 70_000;
@@ -286,7 +286,7 @@ fn slow_is_not_dead(world: &mut World, seed: u64) {
     }
 }
 
-fn write_bytes(world: &mut World, bytes: usize) {
+pub(crate) fn write_bytes(world: &mut World, bytes: usize) {
     let path = format!("/large-{}", world.now);
     let mut data = path.clone().into_bytes();
     data.resize(bytes, b'x');

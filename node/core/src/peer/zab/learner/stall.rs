@@ -38,9 +38,15 @@ impl Learner {
         from: ServerId,
         n: &Notification,
     ) -> Result<(), Leave> {
+        // The lease counts, and not the arrival of pings. On a slow link, those that arrive now
+        // were sent before the leader had the ack, and the commit is on its way behind them.
+        let heard_at = match mutant!(OldPingsShowStall) {
+            true => self.heard_at(),
+            false => local.leader_heard_at,
+        };
         let is_long = |stall: Stall| {
             local.history.next_unapplied() == Some(stall.zxid)
-                && stall.since.after(local.timing.sync_ms()) <= self.heard_at()
+                && stall.since.after(local.timing.sync_ms()) <= heard_at
         };
         // A server that has lost its data names no history.
         let would_vote =

@@ -10,10 +10,13 @@
 //!                              ▲──────────otherwise─────┘
 //! ```
 //!
+//! The probes go on for half of `syncLimit`, and must keep their pace to the end. A fixed amount
+//! would not do: a traffic shaper lets a burst pass, and an idle follower has all of it left.
+//!
 //! Apache's servers and releases up to 0.4.0 answer no probe. If the quorum needs one of them, the
 //! leader stays.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::Learner;
 use crate::limits::PROBE_BYTES;
@@ -24,9 +27,8 @@ use crate::proto::election::{Notification, PeerState};
 use crate::proto::feature_level::Extension;
 use crate::zxid::{ServerId, Time};
 
-/// The probes that a voter must answer, one after the other. Together they are more than a traffic
-/// shaper lets through at once.
-const PROBES: u64 = 16;
+/// The fewest probes that a voter must answer, however little the leader sends.
+const PROBES_MIN: u64 = 16;
 
 /// How much faster than the leader's link the others must be, for each learner that shares that
 /// link.
@@ -48,11 +50,13 @@ pub(super) struct Trickle {
 
 #[derive(Debug)]
 struct Probes {
-    since: Time,
-    /// The time for all of them.
-    allowed_ms: u64,
-    /// The answers of each voter that has kept up.
-    answers: BTreeMap<ServerId, u64>,
+    until: Time,
+    /// The time for one of them. On a fast link that is less than a millisecond.
+    each_us: u64,
+    /// The voters that keep up so far, each with the time at which its next answer is due, in µs.
+    due_us: BTreeMap<ServerId, u64>,
+    /// Those that have kept up to the end.
+    fast: BTreeSet<ServerId>,
 }
 
 impl Trickle {
@@ -113,22 +117,26 @@ impl Learner {
         let bytes: u64 = self.trickle.traffic.iter().map(|it| it.1 as u64).sum();
         let learners = local.configs.committed().members().count().max(2) as u64 - 1;
         let wanted = bytes.saturating_mul(FASTER * learners).max(1);
-        let allowed_ms = match mutant!(ProbesIgnorePace) {
+        let lasts_ms = local.timing.sync_ms() / 2;
+        let each_us = match mutant!(ProbesIgnorePace) {
             true => u64::MAX,
-            false => PROBES * PROBE_BYTES as u64 * late_ms / wanted,
+            false => PROBE_BYTES as u64 * late_ms * 1000 / wanted,
         };
+        let each_us = each_us.min(lasts_ms * 1000 / PROBES_MIN);
+        let first_us = cx.now.after(local.timing.beat_ms()).0 * 1000 + each_us;
         let mut voters = local.configs.voters();
         voters.retain(|id| *id != local.my_id && may_help(*id));
         cx.effects
             .extend(voters.iter().map(|id| Effect::Probe(*id)));
         self.trickle.probes = Some(Probes {
-            since: cx.now,
-            allowed_ms: allowed_ms.min(local.timing.sync_ms() / 2),
-            answers: voters.into_iter().map(|id| (id, 0)).collect(),
+            until: cx.now.after(lasts_ms),
+            each_us,
+            due_us: voters.into_iter().map(|id| (id, first_us)).collect(),
+            fast: BTreeSet::new(),
         });
     }
 
-    /// Sends the next probe if the voter keeps up, and leaves once a quorum has answered all.
+    /// Sends the next probe if the voter keeps up, and leaves once a quorum has done so to the end.
     pub(crate) fn probe_answered(
         &mut self,
         cx: &mut Context<'_>,
@@ -137,20 +145,23 @@ impl Learner {
         let Some(probes) = &mut self.trickle.probes else {
             return Ok(());
         };
-        let Some(count) = probes.answers.remove(&from).map(|count| count + 1) else {
+        let due_us = probes.due_us.remove(&from);
+        let Some(due_us) = due_us.filter(|due_us| cx.now.0 * 1000 <= *due_us) else {
             return Ok(());
         };
-        let took_ms = cx.now.0 - probes.since.0;
-        // One answer may be late, as long as the whole is not.
-        let due_ms = probes.allowed_ms * count / PROBES + cx.local.timing.beat_ms();
-        if took_ms > due_ms.min(probes.allowed_ms) {
+        if cx.now < probes.until {
+            // An answer may be a ping interval late. Early ones save up no more than that, or a
+            // burst would pay for all that follow it.
+            let saved_us = match mutant!(BurstPaysForProbes) {
+                true => due_us,
+                false => due_us.min(cx.now.after(cx.local.timing.beat_ms()).0 * 1000),
+            };
+            probes.due_us.insert(from, saved_us + probes.each_us);
+            cx.effects.push(Effect::Probe(from));
             return Ok(());
         }
-        probes.answers.insert(from, count);
-        if count < PROBES {
-            cx.effects.push(Effect::Probe(from));
-        }
-        let is_fast = |id| id == cx.local.my_id || probes.answers.get(&id) >= Some(&PROBES);
+        probes.fast.insert(from);
+        let is_fast = |id| id == cx.local.my_id || probes.fast.contains(&id);
         match cx.local.configs.is_quorum(is_fast) {
             true => Err(self.give_up(cx.now, cx.local)),
             false => Ok(()),

@@ -65,7 +65,9 @@ inline give_word(j) {
     }
 }
 
-/* needs_no_promise and is_free. The leader l may be NOBODY. */
+/* needs_no_promise and is_free. The server that has lost its disk may vote again once no voter can
+   rely on a promise that it has forgotten. A voter cannot if it has agreed to no later epoch, and
+   follows nobody but l. The leader l may be NOBODY. */
 #define NEEDS_NO_PROMISE(j, l) \
     (j == l || word[j].is_heard && \
      (word[j].epoch <= s[lost].current || BUG == AnyEpochWillDo) && \

@@ -302,6 +302,9 @@ fn observers_leave_their_master_only_if_another_is_faster() {
         (&[LEADER], [3, 3, 0]),
     ] {
         let mut world = story(4000);
+        // Otherwise the followers would replace a slow leader.
+        world.net.block_port(FOLLOWER, two, Port::Election);
+        world.update_election_links();
         world.bandwidth.is_on = true;
         world
             .bandwidth
@@ -314,10 +317,28 @@ fn observers_leave_their_master_only_if_another_is_faster() {
             longest_ms = longest_ms.max(world.now - world.peer(OBSERVER).leader_heard_at().0);
         }
         assert!(longest_ms >= 850, "{slow:?}: it lags by {longest_ms} ms");
+        assert_eq!(world.leader(), Some(LEADER));
         assert_eq!(observers_of_voters(&world), observers, "{slow:?}");
         let has_left = world.nodes[&OBSERVER].left.contains(&LeaveCause::Slow);
         assert_eq!(has_left, slow == [FOLLOWER], "{slow:?}");
     }
+}
+
+#[test]
+fn an_observer_whose_own_link_is_slow_keeps_its_master_and_its_clients() {
+    let mut world = story(4000);
+    let connection = world.clients[0].connection();
+    world.bandwidth.is_on = true;
+    world.bandwidth.inbound.insert(OBSERVER, 1500);
+    let lag_ms = |w: &World| w.now - w.peer(OBSERVER).leader_heard_at().0;
+    while lag_ms(&world) < 2000 {
+        world.propose(LEADER);
+        world.run_for(20);
+        assert_eq!(world.peer(OBSERVER).observer_master(), Some(FOLLOWER));
+        assert!(world.now < 20_000, "it does not lag");
+    }
+    assert!(world.nodes[&OBSERVER].serving);
+    assert_eq!(world.clients[0].connection(), connection);
 }
 
 #[test]

@@ -5,6 +5,10 @@
 //! moves away from one behind which it is late (`local/lag`). Its clients wait during a move, so it
 //! first asks on a second connection if it would be taken.
 //!
+//! The lag may be the fault of its own link, and a move would then only add a catch-up over that
+//! link. So it asks its present master in the same way, just before it gets late. A master takes
+//! callers only while another of its observers keeps up.
+//!
 //! An empty observer gets the tree from a master, too, but does not serve there. Only the leader
 //! can confirm that a history is whole, so it goes on to the leader, which has no more to send than
 //! the last few writes.
@@ -13,6 +17,7 @@ use super::Learner;
 use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Effects, Leave, LinkId};
 use crate::peer::local::{Context, Local};
+use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::zxid::{ServerId, Time, Zxid};
 
@@ -31,6 +36,8 @@ pub(super) struct Search {
     probe_at: Time,
     /// The same while it is late.
     flee_at: Time,
+    /// True if the last probe went to its present master, and that has not taken it.
+    blames_master: bool,
 }
 
 impl Search {
@@ -50,6 +57,7 @@ impl Search {
             probe: None,
             probe_at,
             flee_at: since,
+            blames_master: false,
         }
     }
 
@@ -106,7 +114,7 @@ impl Search {
 impl Learner {
     /// The time for the next [`probe`](Self::probe).
     pub(super) fn probe_at(&self, local: &Local) -> Time {
-        let flee_at = local.late_from().max(self.search.flee_at);
+        let flee_at = self.doubts_from(local).max(self.search.flee_at);
         match self.relay.is_some() && self.is_broadcasting() {
             true => flee_at.min(self.search.probe_at),
             false => self.search.probe_at,
@@ -117,7 +125,8 @@ impl Learner {
     pub(super) fn probe(&mut self, cx: &mut Context<'_>, new_link: LinkId) {
         self.search.close(cx.effects);
         self.search.probe = None;
-        let better = match self.slow_master(cx) {
+        let has_doubts = self.is_broadcasting() && self.doubts_from(cx.local) <= cx.now;
+        let better = match self.relay.filter(|_| has_doubts) {
             Some(slow) => self.way_out(cx, slow),
             None => self.way_back(cx),
         };
@@ -133,6 +142,17 @@ impl Learner {
         });
     }
 
+    /// The time from which it acts on its lag.
+    fn doubts_from(&self, local: &Local) -> Time {
+        let earlier_ms = probe_ms(local) * u64::from(self.may_ask_master());
+        Time(local.late_from().0.saturating_sub(earlier_ms))
+    }
+
+    /// An older master would drop the first connection for the second.
+    fn may_ask_master(&self) -> bool {
+        self.feature_level.has(Extension::Routes)
+    }
+
     /// Its master, if it is late behind that.
     fn slow_master(&self, cx: &Context<'_>) -> Option<ServerId> {
         let is_late = self.is_broadcasting() && cx.local.late_from() <= cx.now;
@@ -142,8 +162,13 @@ impl Learner {
     /// The server to try in place of a slow master. That is the leader only if there is no other
     /// follower: writes that are too much for the followers' links would be too much for its own.
     fn way_out(&mut self, cx: &Context<'_>, slow: ServerId) -> Option<ServerId> {
-        self.search.flee_at = cx.now.after(cx.local.timing.connect_ms);
+        self.search.flee_at = cx.now.after(probe_ms(cx.local));
         self.search.probe_at = cx.now.after(cx.local.timing.init_ms());
+        let is_proven = self.search.blames_master && self.slow_master(cx).is_some();
+        self.search.blames_master = self.may_ask_master() && !is_proven;
+        if self.search.blames_master {
+            return Some(slow);
+        }
         let mut others = followers(cx.local, self.leader);
         others.retain(|id| *id != slow);
         if others.is_empty() {
@@ -190,6 +215,11 @@ impl Learner {
         packet: &Packet,
     ) -> Result<(), Leave> {
         match (self.search.probed_by(link), packet) {
+            (Some(master), Packet::LeaderInfo { .. }) if Some(master) == self.relay => {
+                self.search.close(cx.effects);
+                (self.search.probe, self.search.blames_master) = (None, false);
+                Ok(())
+            }
             (Some(better), Packet::LeaderInfo { epoch, .. }) if *epoch >= self.epoch => {
                 // An observer opens its election connections only in an election, so what it knows
                 // of this one is outdated.
@@ -218,6 +248,12 @@ impl Learner {
         }
         Ok(())
     }
+}
+
+/// The time for the answer to a probe of a late observer. It is under half of the time in which
+/// that gets late. So when it first asks, a master that is slow for all knows that already.
+fn probe_ms(local: &Local) -> u64 {
+    local.timing.late_ms() * 2 / 5
 }
 
 /// True if a master can stand in for the leader. Only the leader can give a server its vote.

@@ -11,7 +11,7 @@ use crate::peer::zab::snapshot_queue::SnapshotSlots;
 use crate::peer::zab::sync::{ends_differently, send_history, send_new_leader, shared_end};
 use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{LearnerInfo, Packet};
-use crate::zxid::{Epoch, Zxid};
+use crate::zxid::{Epoch, ServerId, Zxid};
 
 impl Relay {
     /// Takes the next step with an observer, or closes its connection if the packet does not fit.
@@ -53,6 +53,8 @@ impl Relay {
                     last_zxid,
                     promised: false,
                 };
+                let id = learner.id;
+                self.replace(cx, id, link);
                 self.synchronize_waiting(cx);
             }
             (LearnerState::AwaitingNewLeaderAck, Packet::Ack(zxid)) if zxid == start => {
@@ -80,15 +82,18 @@ impl Relay {
         in_step_at.any(|at| at.after(cx.local.timing.late_ms() / 2) <= cx.now)
     }
 
+    /// Drops an observer's other connections. That waits for its second packet, because a greeting
+    /// alone may only be a question: see `learner/relays`.
+    fn replace(&mut self, cx: &mut Context<'_>, id: ServerId, new: LinkId) {
+        let all = self.observers.iter();
+        let old = all.filter(|(link, it)| it.learner.id == id && **link != new);
+        for link in Vec::from_iter(old.map(|(link, _)| *link)) {
+            self.drop_link(link, DropCause::Replaced, cx.effects);
+        }
+    }
+
     fn introduce(&mut self, cx: &mut Context<'_>, link: LinkId, info: &LearnerInfo) {
         self.unidentified.remove(&link);
-        let old = self
-            .observers
-            .iter()
-            .find(|(_, it)| it.learner.id == info.id);
-        if let Some(old) = old.map(|(link, _)| *link) {
-            self.drop_link(old, DropCause::Replaced, cx.effects);
-        }
         let silent_at = cx.now.after(cx.local.timing.init_ms());
         let mut learner = LearnerLink::new(
             info,

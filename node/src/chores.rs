@@ -92,12 +92,23 @@ fn watch_the_clock(shared: &Arc<Shared>) {
 }
 
 /// Follows the keys that the operator learns only after a pod has started. They stay while the file
-/// cannot be read, which the thread for the log level reports.
+/// cannot be read, or one of them is wrong.
 async fn follow_keys(zoo_cfg: PathBuf, report: Report) {
-    let mut last = config::Live::default();
+    let (mut last, mut warned) = (config::Live::default(), None);
     loop {
         let path = zoo_cfg.clone();
         let read = tokio::task::spawn_blocking(move || config::Live::read(&path)).await;
+        // The thread for the log level reports a file that cannot be read.
+        let problem = match &read {
+            Ok(Err(wrong @ config::ConfigError::Problems(_))) => Some(wrong.to_string()),
+            _ => None,
+        };
+        if let Some(problem) = problem.as_ref().filter(|_| problem != warned) {
+            tracing::warn!(
+                "{problem}. Until that is fixed, this server keeps the zone, the sites and the other keys that it follows while it runs"
+            );
+        }
+        warned = problem;
         if let Ok(Ok(live)) = read
             && live != last
         {

@@ -2,7 +2,6 @@
 
 use std::io::ErrorKind;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Context;
 use node_core::quorum::config::QuorumConfig;
@@ -36,8 +35,7 @@ pub(crate) async fn open_quorum_ports(
     acceptors: &mut JoinSet<()>,
 ) -> anyhow::Result<mpsc::UnboundedSender<ElectionCommand>> {
     let quorum = shared.config.quorum.as_ref().context("an ensemble")?;
-    let tick_ms = u64::from(shared.config.sessions.tick_time_ms);
-    let sync_limit = Duration::from_millis(tick_ms * u64::from(quorum.sync_limit));
+    let sync_limit = shared.config.sync_limit();
     let retries = match quorum.election_port_bind_retry {
         0 => u32::MAX,
         retries => retries,

@@ -450,17 +450,24 @@ impl Membership {
 /// Reads only `logLevel` from a `zoo.cfg`; `None` if that does not set it.
 pub(crate) fn log_level(path: &Path) -> Result<Option<tracing::Level>, ConfigError> {
     let entries = values::read_file(path)?;
-    let Some(entry) = entries
-        .iter()
-        .rfind(|it| dynamic::bare_key(it) == LOG_LEVEL)
-    else {
+    Ok(live_value(path, &entries, LOG_LEVEL)?.and_then(|it| it.parse().ok()))
+}
+
+/// The value of a key that a running server follows; `None` if the file does not set it.
+fn live_value<'a>(
+    path: &Path,
+    entries: &'a [properties::Entry],
+    name: &str,
+) -> Result<Option<&'a str>, ConfigError> {
+    let entry = entries.iter().rfind(|it| dynamic::bare_key(it) == name);
+    let Some(entry) = entry.filter(|it| !it.value.is_empty()) else {
         return Ok(None);
     };
-    let key = keys::find(LOG_LEVEL).expect("the key is in the table");
+    let key = keys::find(name).expect("the key is in the table");
     let Some(complaint) = key.complaint(&entry.value) else {
-        return Ok(entry.value.parse().ok());
+        return Ok(Some(&entry.value));
     };
-    let problem = Problem::at(path, Some(entry.line), format!("{LOG_LEVEL} {complaint}"));
+    let problem = Problem::at(path, Some(entry.line), format!("{name} {complaint}"));
     Err(ConfigError::Problems(vec![problem]))
 }
 
@@ -474,29 +481,25 @@ pub struct Live {
 }
 
 impl Live {
-    /// Reads only these keys from a `zoo.cfg`. A wrong value counts as absent, and is refused at
-    /// the next start.
+    /// Reads only these keys from a `zoo.cfg`. A wrong value is an error, and does not count as
+    /// absent: a typo in one entry of `sites` would lock out all sites.
     pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
         let entries = values::read_file(path)?;
-        let value = |key| {
-            let entry = entries.iter().rfind(|it| dynamic::bare_key(it) == key)?;
-            let is_valid = keys::find(key)?.complaint(&entry.value).is_none();
-            Some(entry.value.clone()).filter(|it| is_valid && !it.is_empty())
-        };
+        let value = |key| live_value(path, &entries, key);
         Ok(Self {
-            zone: value(ZONE),
-            session_grace: value(SESSION_GRACE)
+            zone: value(ZONE)?.map(str::to_owned),
+            session_grace: value(SESSION_GRACE)?
                 .and_then(|it| it.parse().ok())
                 .unwrap_or(0),
-            near_servers: value(NEAR_SERVERS)
-                .and_then(|it| keys::server_ids(&it))
+            near_servers: value(NEAR_SERVERS)?
+                .and_then(keys::server_ids)
                 .map_or(Vec::new(), |ids| ids.into_iter().map(ServerId).collect()),
             sites: site::AdmittedSites {
-                port: value(SITES_PORT)
-                    .and_then(|it| keys::number(&it)?.try_into().ok())
+                port: value(SITES_PORT)?
+                    .and_then(|it| keys::number(it)?.try_into().ok())
                     .unwrap_or(zoo::site::PORT),
-                sites: value(SITES)
-                    .and_then(|it| Admission::parse_all(&it))
+                sites: value(SITES)?
+                    .and_then(Admission::parse_all)
                     .unwrap_or_default(),
             },
         })
@@ -507,6 +510,12 @@ impl Config {
     /// Reads `zoo.cfg` at `path`, the dynamic file that it names, and `myid`.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         zoo_cfg::read(path)
+    }
+
+    /// `syncLimit` as a time; zero for a standalone server.
+    pub(crate) fn sync_limit(&self) -> Duration {
+        let ticks = self.quorum.as_ref().map_or(0, |it| it.sync_limit);
+        Duration::from_millis(u64::from(self.sessions.tick_time_ms) * u64::from(ticks))
     }
 
     pub(crate) fn site_dir(&self) -> Option<&Path> {

@@ -16,3 +16,19 @@ fn a_running_server_tells_the_zone_that_is_added_to_its_file() {
     server.configure("clickHouseExtensions=true\navailabilityZone=eu-1a\n");
     wait("the zone", || zone().is_ok_and(|(name, _)| name == "eu-1a"));
 }
+
+#[test]
+fn a_wrong_key_is_logged_and_the_last_good_ones_stay() {
+    let server = Program::start(
+        "clickHouseExtensions=true\navailabilityZone=eu-1a\n",
+        "info",
+    );
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let address = format!("127.0.0.1:{}", server.port);
+    let client = runtime.block_on(Client::connect(&address)).unwrap();
+    let zone = || runtime.block_on(client.get("/keeper/availability_zone"));
+    wait("the zone", || zone().is_ok());
+    server.configure("clickHouseExtensions=true\nsites=eu/235-254/abc\n");
+    wait("a warning", || server.logged("zoo.cfg:5: sites") == 1);
+    assert_eq!(zone().unwrap().0, "eu-1a");
+}

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use node_core::limits;
 use node_core::peer::effect::{Input, LinkId};
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use zoo::site::{Hello, Reception, Reply};
@@ -111,29 +111,22 @@ impl Call {
         let files = read_files(shared).await?;
         let (config, name) = files.tls().map_err(io::Error::other)?;
         let connector = TlsConnector::from(config);
-        // Each call begins at another address, so that a dead one does not hold up all.
+        // Each call begins at another address, because a voter that answers may not serve.
         let mut addresses = files.addresses.clone();
         let turn = shared.home.lock().next_turn();
         addresses.rotate_left(turn % files.addresses.len());
-        let mut failure = ErrorKind::NotFound.into();
-        for (host, port) in addresses {
-            let connect = async {
+        let attempts = addresses.into_iter().map(|(host, port)| {
+            let (shared, connector, name) = (shared.clone(), connector.clone(), name.clone());
+            let connect = async move {
                 let stream = crate::net::call(&shared.addresses, None, &host, port).await?;
                 crate::net::guard(&stream, shared.time_limit(limits::LEADER_UNACKNOWLEDGED_MS))?;
-                connector.connect(name.clone(), stream).await
+                connector.connect(name, stream).await
             };
-            match timeout(CONNECT_TIME, connect)
-                .await
-                .unwrap_or_else(|it| Err(it.into()))
-            {
-                Ok(stream) => {
-                    let (wire, input) = (Wire::Tls(Box::new(stream.into())), BytesMut::new());
-                    return Ok(Self { wire, input, files });
-                }
-                Err(error) => failure = error,
-            }
-        }
-        Err(failure)
+            async { timeout(CONNECT_TIME, connect).await? }
+        });
+        let stream = race(Vec::from_iter(attempts)).await?;
+        let (wire, input) = (Wire::Tls(Box::new(stream.into())), BytesMut::new());
+        Ok(Self { wire, input, files })
     }
 
     async fn say_hello(&mut self, shared: &Shared, learns: bool) -> io::Result<Reply> {
@@ -155,6 +148,29 @@ impl Call {
     }
 }
 
+/// Returns the first attempt that succeeds, or else the last error. Each has a head start over the
+/// next. A load balancer may list an address that drops all packets, and clients are held for less
+/// time than it takes to give that up.
+async fn race<T: Send + 'static>(
+    attempts: Vec<impl Future<Output = io::Result<T>> + Send + 'static>,
+) -> io::Result<T> {
+    let (mut attempts, mut running) = (attempts.into_iter(), JoinSet::new());
+    let mut failure = ErrorKind::NotFound.into();
+    loop {
+        if let Some(next) = attempts.next() {
+            running.spawn(next);
+        }
+        match timeout(HEAD_START, running.join_next()).await {
+            Ok(None) => return Err(failure),
+            Ok(Some(ended)) => match ended? {
+                Ok(won) => return Ok(won),
+                Err(error) => failure = error,
+            },
+            Err(_elapsed) => {}
+        }
+    }
+}
+
 async fn read_files(shared: &Shared) -> io::Result<SiteFiles> {
     let dir = shared.config.site_dir().map(Path::to_owned);
     let dir = dir.expect("only a site calls home");
@@ -168,5 +184,27 @@ const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// For TCP and TLS: three round trips around the world, and a lost packet. TCP's own retries get
 /// rare, and would miss the link's return.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
+/// As in RFC 8305. Most calls between regions are through by then.
+const HEAD_START: Duration = Duration::from_millis(250);
 /// On a full link, a line waits behind the writes in each router's queue.
 const ANSWER_TIME: Duration = Duration::from_secs(8);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_address_that_never_answers_holds_up_no_other() {
+        let attempt = |outcome: Option<io::Result<u8>>| async move {
+            match outcome {
+                Some(outcome) => outcome,
+                None => std::future::pending().await,
+            }
+        };
+        let refused = || Some(Err(ErrorKind::ConnectionRefused.into()));
+        let mixed = [None, refused(), Some(Ok(3))].map(attempt);
+        assert_eq!(race(mixed.into()).await.unwrap(), 3);
+        let failed = race([refused(), refused()].map(attempt).into()).await;
+        assert_eq!(failed.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+    }
+}

@@ -27,6 +27,8 @@ pub enum Message {
     LinkUp(LinkId, Arc<Link>),
     /// Packets that have arrived, in order.
     Packets(LinkId, Vec<Packet>),
+    /// The same from a site, if there are requests among them.
+    SitePackets(SiteBatch),
     /// The snapshot after a SNAP packet has arrived.
     SnapshotReceived {
         /// The link.
@@ -64,6 +66,15 @@ pub enum Message {
     Purge,
     /// The process is to stop.
     Stop,
+}
+
+/// Packets of a site's member that wait for room.
+#[derive(Debug)]
+pub struct SiteBatch {
+    pub(crate) link: LinkId,
+    pub(crate) packets: Vec<Packet>,
+    /// The link's reader goes on when this is dropped.
+    pub(crate) _taken: oneshot::Sender<()>,
 }
 
 /// A leader's snapshot.

@@ -488,6 +488,10 @@ pub const LOOKUP_PAUSE: Duration = Duration::from_millis(200);
 /// (`jute.maxbuffer`).
 pub const QUORUM_PACKET_BYTES: usize = 64 * 1024 * 1024;
 
+/// The same from a site, times the [`scale`]. Home holds one packet of each member outside its
+/// budget. With the default `jute.maxbuffer`, a report on 170,000 sessions fits.
+pub const SITE_PACKET_BYTES: usize = 1024 * 1024;
+
 /// How far the epoch promised by a learner may be ahead of its leader's. Epochs have only 32 bits;
 /// a learner that could use them up would end all elections.
 pub const EPOCHS_AHEAD: i64 = 10_000;

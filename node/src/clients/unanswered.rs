@@ -180,9 +180,14 @@ impl Outstanding {
         self.admit_if(self.small_bytes.load(Ordering::Relaxed) < limit, bytes)
     }
 
+    /// The bytes of writes that may be on their way to a leader.
+    pub(crate) fn forwarded_limit(&self) -> usize {
+        self.scaled(limits::FORWARDED_BYTES)
+    }
+
     fn most(&self) -> usize {
         match self.forwards.load(Ordering::Relaxed) {
-            true => self.scaled(limits::FORWARDED_BYTES),
+            true => self.forwarded_limit(),
             false => self.scaled(limits::OUTSTANDING_BYTES),
         }
     }

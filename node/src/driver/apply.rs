@@ -24,6 +24,7 @@ impl Driver {
                     (Work::SetConfig { .. }, _) if self.shared.config.quorum.is_none() => continue,
                     (Work::Apply { entry, waiting, .. }, audit) => {
                         applied.add(metrics, entry);
+                        self.site_requests.applied(&entry.header);
                         deletions.note(metrics, replica.tree(), entry);
                         metrics.warnings.check_write(replica.tree(), &entry.txn);
                         audit

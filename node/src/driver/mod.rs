@@ -21,6 +21,7 @@ mod pacing;
 mod persist;
 mod replacement;
 mod requests;
+mod site_requests;
 mod trace;
 
 use std::pin::{Pin, pin};
@@ -59,6 +60,7 @@ use memory::Memory;
 use mismatch::MismatchNote;
 use pacing::Pacing;
 use requests::Requests;
+use site_requests::SiteRequests;
 use trace::Trace;
 
 /// The loop and its surroundings; see the module.
@@ -77,6 +79,7 @@ pub struct Driver {
     links: Links,
     clients: LocalClients,
     requests: Requests,
+    site_requests: SiteRequests,
     pacing: Pacing,
     memory: Memory,
     mismatch: MismatchNote,
@@ -125,6 +128,7 @@ impl Driver {
             links: Links::new(report.clone(), budget),
             clients: LocalClients::new(shared.clone()),
             requests: Requests::default(),
+            site_requests: SiteRequests::default(),
             pacing: Pacing::default(),
             memory: Memory::new(budget, peak),
             gauges: Gauges::default(),
@@ -210,6 +214,7 @@ impl Driver {
 
     fn has_more_to_do(&self) -> bool {
         !self.server.work().is_empty()
+            || self.site_requests.has_next(self.room_for_sites())
             || !self.requests.is_empty() && !self.pacing.has_held_requests()
     }
 
@@ -227,6 +232,7 @@ impl Driver {
             self.message(message, &mut begun).await?;
             self.end_batch_if_long(&mut begun).await?;
         }
+        self.take_site_requests(&mut begun).await?;
         self.take_requests(is_behind).await?;
         Ok(begun)
     }
@@ -247,6 +253,7 @@ impl Driver {
             Message::Peer(input) => {
                 if let Input::LinkDown(link) = input {
                     self.links.ended(link);
+                    self.site_requests.link_ended(link);
                 }
                 self.input(input).await?;
             }
@@ -255,6 +262,7 @@ impl Driver {
                 self.input(Input::LinkUp(id)).await?;
             }
             Message::Packets(link, packets) => self.packets(link, packets, begun).await?,
+            Message::SitePackets(batch) => self.site_requests.push(batch),
             Message::SnapshotReceived {
                 link,
                 zxid,

@@ -25,7 +25,7 @@ use tokio::sync::{Semaphore, oneshot};
 use super::gate::{Admitted, Gate, Greeting};
 use super::login;
 use super::wire::{Reading, Wire};
-use crate::inbox::{Message, Report};
+use crate::inbox::{Message, Report, SiteBatch};
 use crate::link::logged::LogFeed;
 use crate::link::{Link, transmit};
 use crate::shared::Shared;
@@ -217,8 +217,12 @@ fn progress(id: LinkId, report: Report) -> impl FnMut() + Send {
 }
 
 /// Maximum length of a packet, if clients' requests may be `frame_max` bytes long.
-fn packet_max(frame_max: usize) -> usize {
-    limits::QUORUM_PACKET_BYTES.saturating_add(frame_max)
+fn packet_max(link: LinkId, frame_max: usize) -> usize {
+    let beside = match link.is_of_site() {
+        true => limits::scale(frame_max) * limits::SITE_PACKET_BYTES,
+        false => limits::QUORUM_PACKET_BYTES,
+    };
+    beside.saturating_add(frame_max)
 }
 
 fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
@@ -251,7 +255,8 @@ async fn receive(
     let (mut unreported, mut reported_at) = (0, heard_at);
     let mut decoder = PacketDecoder::default();
     let mut window = 0;
-    let packet_max = packet_max(shared.config.sessions.frame_max_bytes);
+    let frame_max = shared.config.sessions.frame_max_bytes;
+    let packet_max = packet_max(id, frame_max);
     loop {
         // Room for a proposal and a commit of each small write, so that the list is not copied
         // while it grows.
@@ -260,6 +265,11 @@ async fn receive(
             let snapshot = match packet {
                 Packet::Snap(_) if !id.is_dialled() => {
                     return Err(invalid("a learner has sent a snapshot"));
+                }
+                Packet::Request(it) if id.is_of_site() && it.body.len() > frame_max => {
+                    return Err(invalid(
+                        "a site has forwarded a request above this server's jute.maxbuffer; give it the same value",
+                    ));
                 }
                 Packet::Snap(zxid) => Some(zxid),
                 Packet::Ping { .. } => {
@@ -280,9 +290,7 @@ async fn receive(
                 });
             }
         }
-        if !packets.is_empty() {
-            report.send(Message::Packets(id, std::mem::take(&mut packets)));
-        }
+        pass_on(id, &mut packets, report).await;
         let now = Instant::now();
         if now >= heard_at + limits::ALIVE_EVERY {
             heard_at = now;
@@ -294,7 +302,8 @@ async fn receive(
             report.send(Message::Peer(Input::Arrived { link: id, bytes }));
         }
         if window >= limits::LINK_WINDOW_BYTES && id.is_dialled() {
-            wait_for_room(id, report).await;
+            // If the disk hangs, the driver leaves the leader for that reason.
+            wait_for_room(id, report, Message::AskForRoom).await;
             window = 0;
         }
         let bytes = fill(&mut stream, &mut input).await?;
@@ -303,12 +312,34 @@ async fn receive(
     }
 }
 
-/// Waits until the driver has handled all packets so far, and has room for more. The leader is not
-/// silent meanwhile: this server does not listen. If the disk hangs, the driver leaves the leader
-/// for that reason.
-async fn wait_for_room(id: LinkId, report: &Report) {
+/// Hands packets to the driver. A site's requests wait until it has room for them.
+async fn pass_on(link: LinkId, packets: &mut Vec<Packet>, report: &Report) {
+    if packets.is_empty() {
+        return;
+    }
+    let packets = std::mem::take(packets);
+    if !link.is_of_site() || !packets.iter().any(|it| matches!(it, Packet::Request(_))) {
+        return report.send(Message::Packets(link, packets));
+    }
+    let ask = |_taken| {
+        Message::SitePackets(SiteBatch {
+            link,
+            packets,
+            _taken,
+        })
+    };
+    wait_for_room(link, report, ask).await;
+}
+
+/// Waits until the driver has handled all packets so far, and has room for more. The other side is
+/// not silent meanwhile: this server does not listen.
+async fn wait_for_room(
+    id: LinkId,
+    report: &Report,
+    ask: impl FnOnce(oneshot::Sender<()>) -> Message,
+) {
     let (reader, mut room) = oneshot::channel();
-    report.send(Message::AskForRoom(reader));
+    report.send(ask(reader));
     while tokio::time::timeout(limits::ALIVE_EVERY, &mut room)
         .await
         .is_err()
@@ -331,8 +362,10 @@ mod tests {
             head.put_i32(1);
             head.put_i64(-1);
             head.put_i32(frame_max);
-            let packet = decode_packet(&mut head, packet_max(frame_max as usize));
-            assert_eq!(packet, Ok(None), "{frame_max}");
+            for link in [LinkId::accepted(1), LinkId::accepted(1).of_site()] {
+                let packet = decode_packet(&mut head, packet_max(link, frame_max as usize));
+                assert_eq!(packet, Ok(None), "{frame_max}");
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use std::process::{Child, Command};
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
+use e2e::client::{Client, Request};
 use e2e::config::{free_port, loopback};
 use e2e::report::say;
 use e2e::servers::{MAX_WAIT, srvr, wait_for};
@@ -50,6 +51,23 @@ fn a_voters_id_a_wish_to_vote_and_a_revoked_secret_change_nothing() -> Result<()
     })
 }
 
+#[test]
+fn a_request_above_homes_limit_is_refused_whatever_the_site_allows() -> Result<()> {
+    with_pair("a site with a higher limit", observers(1), |pair| {
+        let epoch = pair.home.status()?["epoch"].take();
+        let lax = Impostor::start(pair, 250, "observer")?;
+        let set = |bytes| {
+            let connect = || Ok(Client::connect(loopback(lax.port), MAX_WAIT).ok());
+            let mut client = wait_for("a session", MAX_WAIT, connect)?;
+            let reply = client.call(&Request::set("/", &vec![7; bytes], -1));
+            anyhow::Ok(reply.is_ok_and(|it| it.err == 0))
+        };
+        ensure!(set(1_000_000)? && !set(1_100_000)? && !set(3_000_000)? && set(1)?);
+        ensure!(pair.home.status()?["epoch"] == epoch);
+        Ok(())
+    })
+}
+
 /// Dropping it kills the server.
 struct Impostor {
     child: Child,
@@ -58,7 +76,8 @@ struct Impostor {
 }
 
 impl Impostor {
-    /// Its line in the list has this role, and its `peerType` always asks for a vote.
+    /// Its line in the list has this role, and its `peerType` always asks for a vote. It takes
+    /// larger requests than home.
     fn start(pair: &Pair, id: u32, role: &str) -> Result<Self> {
         let dir = tempfile::tempdir_in(tools::work_dir()?)?;
         let path = dir.path();
@@ -69,7 +88,7 @@ impl Impostor {
         let (port, quorum, election) = (free_port()?, free_port()?, free_port()?);
         let config = format!(
             "dataDir={0}\nsite.dir={0}\nstandby=true\ninitLimit=10\nsyncLimit=5\npeerType=participant\nadmin.enableServer=false\nstandaloneEnabled=false\n\
-             server.{id}=127.0.0.1:{quorum}:{election}:{role};{port}\n",
+             jute.maxbuffer=4000000\nserver.{id}=127.0.0.1:{quorum}:{election}:{role};{port}\n",
             path.display()
         );
         fs::write(path.join("myid"), id.to_string())?;

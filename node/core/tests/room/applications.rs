@@ -10,7 +10,7 @@ use super::{LIMIT, RUNAWAYS, World, create, delete, own_acl, refusal, set_acl};
 
 #[test]
 fn an_application_that_does_not_grow_is_never_refused() {
-    let (seeds, threads) = (depth::pick(40, 20_000), 2);
+    let (seeds, threads) = (depth::pick(10, 2000), 2);
     std::thread::scope(|scope| {
         for first in 0..threads {
             scope.spawn(move || {

@@ -458,6 +458,8 @@ fn a_client_that_reads_no_events_is_counted() {
     let name = "x".repeat(900_000);
     for n in 0..limits::OUTBOX_CLOSE_BYTES / name.len() + 20 {
         assert_eq!(writer.create(&format!("/{n}{name}")).unwrap(), 0);
+        // On a busy machine, it would be closed for its silence first.
+        let _fails_once_closed = deaf.send(&Request::Ping);
     }
     wait_until_counted(&ensemble, "unread", 1);
 }

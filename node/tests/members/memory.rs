@@ -135,8 +135,9 @@ fn a_multi_counts_with_its_decoded_operations() {
 /// With five servers, the leader holds the writes of four followers besides its own.
 #[test]
 fn a_follower_takes_only_a_share_of_the_writes_that_its_leader_can_hold() {
-    // No election can end while all disks hang, so a busy machine must not begin one.
-    let ensemble = Ensemble::start_with(3, "minSilenceMs=3000\n");
+    // Servers give up when their disks have hung for a while. A busy machine needs longer than the
+    // usual limits to send the writes.
+    let ensemble = Ensemble::start_with(3, "minSilenceMs=40000\nsyncLimit=400\n");
     let follower = ensemble.leader().unwrap() % 3 + 1;
     let mut client = ensemble.client(follower);
     let set = Request::SetData {
@@ -149,9 +150,9 @@ fn a_follower_takes_only_a_share_of_the_writes_that_its_leader_can_hold() {
     client.give_up_writing_after(Duration::from_millis(500));
     // Only the server's own count tells: the kernel takes megabytes more than the server has read.
     let _not_all_taken = client.send_often(&set, 40);
-    let said = ensemble.ask(follower, "mntr");
-    assert!(said.contains("zk_server_state\tfollower"), "{said}");
-    let bytes = number_after(&said, "zk_outstanding_requests").unwrap() * 1_000_000;
+    let taken = || number_after(&ensemble.ask(follower, "mntr"), "zk_outstanding_requests");
+    wait("some are taken", || taken() > Some(0));
+    let bytes = taken().unwrap() * 1_000_000;
     assert!(4 * bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
 }
 

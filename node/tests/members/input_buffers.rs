@@ -60,6 +60,7 @@ fn large_nonsense() -> BytesMut {
 /// Both get into one buffer while answers are unread.
 /// The disk hangs in place of the costly writes with which a client can delay commits.
 #[test]
+#[ignore = "it takes whole cores, so the part floods runs it"]
 fn a_small_write_does_not_keep_the_buffer_of_the_request_behind_it() {
     alone(|| {
         let ensemble = Ensemble::start_with(1, SETTINGS);

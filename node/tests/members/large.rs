@@ -88,6 +88,7 @@ fn a_session_may_have_12_000_locks() {
 }
 
 #[test]
+#[ignore = "it takes whole cores, so the part floods runs it"]
 fn the_limit_on_ephemeral_nodes_grows_with_jute_maxbuffer_unless_it_is_set() {
     for (settings, megabytes) in [
         ("", 25),

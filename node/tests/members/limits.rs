@@ -289,6 +289,7 @@ fn clients_that_search_many_nodes_again_and_again_do_not_block_others() {
 
 /// Answers are of no use to a client that has long given up its server.
 #[test]
+#[ignore = "it takes whole cores, so the part floods runs it"]
 fn the_first_of_many_answers_arrives_long_before_the_last() {
     alone(|| {
         const TIMES: usize = 3_000;
@@ -331,6 +332,7 @@ fn a_client_with_unread_answers_can_write_a_request_of_full_length() {
 
 /// Each request goes to the leader with the identities of its client.
 #[test]
+#[ignore = "it takes whole cores, so the part floods runs it"]
 fn many_writes_with_long_identities_do_not_cost_a_follower_its_leader() {
     let ensemble = Ensemble::start(3);
     let leader = ensemble.leader().unwrap();
@@ -395,6 +397,7 @@ fn the_watches_of_a_closed_connection_are_removed_in_parts() {
 /// Requests that wait for their commits have a limit, with some more room for each connection's
 /// first.
 #[test]
+#[ignore = "it takes whole cores, so the part floods runs it"]
 fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
     const TIMES: usize = 200;
     let ensemble = Ensemble::start(1);
@@ -449,6 +452,7 @@ fn requests_that_are_too_long_are_counted() {
 }
 
 #[test]
+#[ignore = "it takes whole cores, so the part floods runs it"]
 fn a_client_that_reads_no_events_is_counted() {
     let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=1000\n");
     let (mut deaf, mut writer) = (ensemble.client_for(1, 40_000), ensemble.client(1));

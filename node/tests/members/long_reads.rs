@@ -49,6 +49,7 @@ fn next_list(client: &mut Client) -> (usize, usize) {
 
 /// ClickHouse lists the whole log of a table before it starts to replicate.
 #[test]
+#[ignore = "it takes whole cores, so the part floods runs it"]
 fn a_log_of_220_001_entries_is_listed_alone_and_in_a_multi_read() {
     let ensemble = with_children("", 220_001, 14);
     let mut client = ensemble.client(1);
@@ -97,6 +98,7 @@ fn a_list_of_20_mb_shows_exactly_the_changes_whose_events_came_before_it() {
 }
 
 #[test]
+#[ignore = "it takes whole cores, so the part floods runs it"]
 fn clients_that_ask_for_more_than_their_memory_are_served_if_they_read_and_closed_if_not() {
     let ensemble = with_children("clientMemoryLimitInMb=32\n", 750, 20_000);
     let ask = |_| {

@@ -11,7 +11,11 @@ pub(crate) fn alone(test: impl FnOnce()) {
         return test();
     }
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", std::thread::current().name().unwrap()]);
+    command.args([
+        "--include-ignored",
+        "--exact",
+        std::thread::current().name().unwrap(),
+    ]);
     let output = command.env("TEST_IS_ALONE", "1").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains(" 1 passed"), "{text}");

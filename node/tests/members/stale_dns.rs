@@ -139,6 +139,6 @@ fn without_tls_a_server_that_has_moved_stays_out_and_is_counted() {
         let mntr = cluster.ensemble.ask(leader, "mntr");
         !mntr.contains("zk_limits_reached_unknown_server\t0\n")
     });
-    assert_eq!(cluster.unreached(leader), Some(1));
+    wait("it is counted", || cluster.unreached(leader) == Some(1));
     assert_eq!(cluster.mode(moved), None);
 }

@@ -135,6 +135,8 @@ fn without_tls_a_server_that_has_moved_stays_out_and_is_counted() {
     let leader = cluster.ensemble.leader().unwrap();
     let moved = leader % 3 + 1;
     cluster.restart_elsewhere(moved);
+    // Without a handshake, a call that the kernel accepts there would count as a connection.
+    cluster.dead_ends.clear();
     wait("it is refused", || {
         let mntr = cluster.ensemble.ask(leader, "mntr");
         !mntr.contains("zk_limits_reached_unknown_server\t0\n")

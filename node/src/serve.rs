@@ -259,6 +259,7 @@ fn load(
         outstanding: Default::default(),
         status: Mutex::new(first_status(&config, &server, memory)),
         reconfigured: Default::default(),
+        leaving: Default::default(),
         admitted_sites: Default::default(),
         visits: Mutex::default(),
         home: Mutex::new(crate::sites::Home::new(started)),

@@ -93,6 +93,8 @@ pub struct Shared {
     pub(crate) visits: Mutex<Visits>,
     /// At a site: its view of home.
     pub(crate) home: Mutex<Home>,
+    /// At a site: signals that it is told to stop, so that home hears of that.
+    pub(crate) leaving: Notify,
     /// The addresses of the other servers.
     pub addresses: Arc<Addresses>,
     /// Counters.
@@ -189,6 +191,24 @@ impl Shared {
     /// True if clients are served.
     pub fn is_serving(&self) -> bool {
         self.serving.load(Ordering::Acquire)
+    }
+
+    /// True if any clients are served, if only in read-only mode. The caller must not hold the
+    /// status.
+    pub(crate) fn answers_reads(&self) -> bool {
+        self.is_serving() || self.status.lock().read_only
+    }
+
+    /// True if this client's requests are taken.
+    pub(crate) fn serves(&self, connection: &Connection) -> bool {
+        self.is_serving() || connection.is_reader.load(Ordering::Acquire)
+    }
+
+    /// True if this client's reads must wait until the leader is heard again.
+    pub(crate) fn is_stale_for(&self, connection: &Connection, now: Instant) -> bool {
+        !self.freshness.is_fresh_at(now)
+            && self.is_serving()
+            && !connection.is_reader.load(Ordering::Acquire)
     }
 
     /// Gives a replica this server's settings.

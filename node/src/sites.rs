@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use node_core::zxid::Zxid;
-use zoo::site::{Admission, Hello, HomeContact, Progress, Reception, Reply, Visit};
+use zoo::site::{Admission, Hello, HomeContact, MemberState, Progress, Reception, Reply, Visit};
+
+use crate::status::{Stage, Status};
 
 /// The last line of each member of a site, by its server id.
 #[derive(Debug, Default)]
@@ -79,7 +81,7 @@ impl Home {
         std::mem::replace(&mut self.reception, reply.reception) != reply.reception
     }
 
-    pub(crate) fn contact(&self, now: Instant, serves: bool) -> HomeContact {
+    pub(crate) fn contact(&self, now: Instant, own: Own) -> HomeContact {
         HomeContact {
             reply: Reply {
                 reception: self.reception,
@@ -87,10 +89,42 @@ impl Home {
             },
             age_ms: self.heard.map(|(at, ..)| millis(now - at)),
             progress: Progress {
-                serves,
+                serves: own.serves,
                 lag: self.heard.map_or(0, |(.., lag)| lag),
                 behind_ms: millis(now - self.complete_at),
+                state: Some(self.state(own)),
             },
+        }
+    }
+
+    fn state(&self, own: Own) -> MemberState {
+        match (own.serves, own.takes_readers) {
+            _ if own.is_leaving => MemberState::Leaving,
+            _ if own.refuses_source => MemberState::Refusing,
+            (true, false) => MemberState::InSync,
+            (false, false) => MemberState::Joining,
+            (_, true) if self.reception.is_admitted() => MemberState::Behind,
+            (_, true) => MemberState::CutOff,
+        }
+    }
+}
+
+/// The part of a server's status that decides its [`MemberState`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Own {
+    serves: bool,
+    takes_readers: bool,
+    refuses_source: bool,
+    is_leaving: bool,
+}
+
+impl From<&Status> for Own {
+    fn from(status: &Status) -> Self {
+        Self {
+            serves: status.serving,
+            takes_readers: status.takes_readers,
+            refuses_source: status.refuses_source,
+            is_leaving: status.stage != Stage::Running,
         }
     }
 }
@@ -130,7 +164,7 @@ mod tests {
         ] {
             let now = start + Duration::from_secs(second);
             home.note(now, Reply { reception, zxid }, Zxid(applied));
-            let progress = home.contact(now, true).progress;
+            let progress = home.contact(now, Own::default()).progress;
             let found = (progress.lag, progress.behind_ms);
             assert_eq!(found, (lag, behind_s * 1000), "after {second} s");
         }

@@ -42,6 +42,10 @@ pub struct Status {
     pub stage: Stage,
     /// True if it has no leader, and answers reads all the same.
     pub read_only: bool,
+    /// True if it answers handshakes as read-only. A site that is behind does so while it serves.
+    pub takes_readers: bool,
+    /// On a standby: true if it does not follow, because its source has lost data.
+    pub refuses_source: bool,
     /// True if it leads, and leaves the clients to the other servers.
     pub turns_clients_away: bool,
     /// Number of sessions that only this server knows.
@@ -158,6 +162,8 @@ impl Default for Status {
             served_until: None,
             stage: Stage::Running,
             read_only: false,
+            takes_readers: false,
+            refuses_source: false,
             turns_clients_away: false,
             local_sessions: 0,
             cannot_vote: false,

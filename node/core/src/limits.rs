@@ -121,7 +121,7 @@ impl Limit {
                 "connection closed: two leaders were lost while they had its request, which is not sent again"
             }
             Self::Connections => {
-                "connection closed: too many from this address or in total. Raise maxClientCnxns, or maxCnxns, the limit of open files and the memory limit"
+                "connection closed: too many from this address or in total. For clients, raise maxClientCnxns, or maxCnxns, the limit of open files and the memory limit. The ports for servers and sites have a fixed limit: keep strangers off them"
             }
             Self::Answer => {
                 "a list of children or reads of a multiRead refused: the reply would take more than half of the clients' memory. Raise clientMemoryLimitInMb, or multiRead.maxResponseBytes if that is set"

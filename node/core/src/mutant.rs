@@ -138,6 +138,12 @@ mutants! {
     UpgradeLost,
     /// The clients of a read-only server stay connected when it finds a leader.
     ReadersStay,
+    /// A site lets its readers go whenever home answers a call.
+    CallsEndReads,
+    /// A site that is behind leaves all handshakes to home.
+    LagStopsReads,
+    /// Home keeps a site's sessions for as long as the site's reports are late.
+    LagKeepsLocks,
     /// A promoted standby may lead though it lacks the zxid of the promotion.
     ShortStandbyLeads,
     /// A standby gives up its tree for any snapshot.

@@ -78,7 +78,7 @@ pub(crate) fn answer(shared: &Shared, name: &str, trace_mask: Option<&str>) -> V
     let Some(command) = COMMANDS.iter().find(|it| it.names.contains(&name)) else {
         return framed(name, Err(format!("Unknown command: {name}")));
     };
-    if command.needs_service && !shared.is_serving() {
+    if command.needs_service && !shared.answers_reads() {
         return framed(name, Err(not_serving()));
     }
     let status = shared.status.lock().clone();
@@ -93,7 +93,7 @@ pub(crate) fn answer(shared: &Shared, name: &str, trace_mask: Option<&str>) -> V
 /// True if the answer gets the status 500. Apache's `monitor` fails without a quorum, and that is
 /// how Zabbix's template notices an outage.
 pub(crate) fn is_failure(shared: &Shared, name: &str) -> bool {
-    matches!(name, "monitor" | "mntr") && !shared.is_serving()
+    matches!(name, "monitor" | "mntr") && !shared.answers_reads()
 }
 
 /// True if a command looks at all connections, watches or ephemeral nodes.

@@ -87,7 +87,7 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
             metrics.trace_mask.load(Ordering::Relaxed).to_string()
         }
         Command::Isro => isro(shared, &status).into(),
-        _ if !shared.is_serving() => {
+        _ if !shared.answers_reads() => {
             format!(
                 "This ZooKeeper instance is {NOT_SERVING} requests\n{}{}",
                 site_lines(shared, &status),
@@ -143,7 +143,8 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
 
 fn isro(shared: &Shared, status: &Status) -> &'static str {
     match shared.is_serving() {
-        true if status.read_only => "ro",
+        // Readers would leave for a server that says "rw", and be answered as readers again.
+        _ if status.takes_readers => "ro",
         true if status.serving && !status.turns_clients_away => "rw",
         _ => "null",
     }
@@ -226,7 +227,7 @@ fn summary(shared: &Shared, status: &Status) -> String {
 fn site_lines(shared: &Shared, status: &Status) -> String {
     let now = std::time::Instant::now();
     match shared.config.site_dir() {
-        Some(_) => shared.home.lock().contact(now, status.serving).to_string(),
+        Some(_) => shared.home.lock().contact(now, status.into()).to_string(),
         None => {
             let admitted = shared.admitted_sites.borrow();
             shared.visits.lock().lines(now, &admitted.sites)

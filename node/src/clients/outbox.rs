@@ -273,6 +273,8 @@ pub struct Connection {
     pub session: AtomicI64,
     /// Negotiated session timeout in ms.
     pub timeout_ms: AtomicI32,
+    /// True if the handshake was answered as read-only. Its reads need no leader.
+    pub(crate) is_reader: AtomicBool,
     /// True if the client was heard since the driver last asked.
     pub touched: AtomicBool,
     /// Number of received frames.
@@ -299,6 +301,7 @@ impl Connection {
             secure: OnceLock::new(),
             session: AtomicI64::new(0),
             timeout_ms: AtomicI32::new(0),
+            is_reader: AtomicBool::new(false),
             touched: AtomicBool::new(false),
             received: AtomicU64::new(0),
             sent: AtomicU64::new(0),

@@ -75,12 +75,12 @@ impl SiteFiles {
             store(files::TRUST, &self.trust)?,
         );
         let endpoint = Endpoint::new(key, Some(trust), &rules);
-        let config = endpoint.map_err(|it| wrong(dir, files::KEY, it))?.client;
+        let endpoint = endpoint.map_err(|it| wrong(dir, files::KEY, it))?;
         let name = ServerName::try_from(self.server_name.clone());
-        Ok((
-            config.ok_or_else(|| wrong(dir, files::TRUST, "it has no certificate"))?,
-            name.map_err(|it| wrong(dir, files::SERVER_NAME, it))?,
-        ))
+        let name = name.map_err(|it| wrong(dir, files::SERVER_NAME, it))?;
+        let config = endpoint.client_that_expects(name.clone());
+        let config = config.ok_or_else(|| wrong(dir, files::TRUST, "it has no certificate"))?;
+        Ok((config, name))
     }
 }
 

@@ -222,6 +222,8 @@ impl Clients for LocalClients {
         {
             response.password = Bytes::copy_from_slice(&password);
         }
+        let is_reader = response.read_only == Some(true);
+        connection.is_reader.store(is_reader, Ordering::Release);
         let waiting = connection.push(|out| write_frame(out, |out| response.encode(out)));
         let (session, timeout_ms) = (response.session.0, response.timeout_ms);
         connection.timeout_ms.store(timeout_ms, Ordering::Relaxed);

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use node_core::member::Member;
 use node_core::peer::cause::LeaveCause;
 use node_core::peer::effect::{LinkId, Reason, RoleInfo};
 use node_core::peer::history_state::HistoryState;
@@ -18,7 +19,7 @@ use super::Driver;
 use crate::measure::Totals;
 use crate::metrics::Metrics;
 use crate::metrics::tally::Namespaces;
-use crate::status::Learner;
+use crate::status::{Learner, Status};
 
 /// The most batches whose time is kept.
 const BATCHES: usize = 256;
@@ -250,12 +251,8 @@ impl Driver {
             status.served_until = Some(Instant::now());
         }
         status.serving = member.is_serving();
-        if member.is_read_only() && !status.read_only {
-            tracing::warn!(
-                "there is no quorum: until it is back, this server answers only reads, and its data may be old"
-            );
-        }
-        status.read_only = member.is_read_only();
+        show_read_only(&mut status, member);
+        status.refuses_source = peer.refuses_source();
         status.turns_clients_away = member.turns_clients_away();
         status.local_sessions = member.local_sessions();
         status.state = peer.state();
@@ -296,4 +293,19 @@ impl Driver {
         status.learners.clear();
         status.learners.extend(peer.active_learners().map(learner));
     }
+}
+
+fn show_read_only(status: &mut Status, member: &Member) {
+    let takes_readers = member.is_read_only();
+    let read_only = takes_readers && !member.is_serving();
+    if read_only && !status.read_only {
+        tracing::warn!(
+            "there is no quorum: until it is back, this server answers only reads, and its data may be old"
+        );
+    } else if takes_readers && !status.takes_readers {
+        tracing::warn!(
+            "this server is behind its home: until it has caught up, new clients that allow it get read-only mode, and the others wait"
+        );
+    }
+    (status.takes_readers, status.read_only) = (takes_readers, read_only);
 }

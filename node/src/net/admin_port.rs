@@ -216,7 +216,7 @@ impl Port {
 
     /// Returns the caller's identities, if the ACL of the root gives them all permissions.
     fn authorize(&self, caller: SocketAddr, request: &Parts) -> Result<Vec<Id>, Refusal> {
-        if !self.shared.is_serving() || self.shared.status.lock().read_only {
+        if !self.shared.is_serving() {
             return refuse(StatusCode::SERVICE_UNAVAILABLE, &commands::not_serving());
         }
         let Some(text) = request

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rustls::client::Resumption;
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -14,6 +14,7 @@ use rustls::{
 };
 use x509_parser::prelude::{ASN1Time, ParsedExtension, X509Certificate};
 
+use crate::fixed_name::FixedName;
 use crate::keys::with_point;
 use crate::names::{parse, subject};
 use crate::pinned::{AnyKey, fingerprint};
@@ -138,6 +139,16 @@ impl Endpoint {
             trusted: summaries,
             trust,
         })
+    }
+
+    /// Like [`client`](Self::client), but the server's certificate must have this name, whichever
+    /// the handshake asks for.
+    #[must_use]
+    pub fn client_that_expects(&self, name: ServerName<'static>) -> Option<Arc<ClientConfig>> {
+        let mut client = ClientConfig::clone(self.client.as_ref()?);
+        let verifier = Arc::new(FixedName(self.trust.clone()?, name));
+        client.dangerous().set_certificate_verifier(verifier);
+        Some(Arc::new(client))
     }
 
     /// True if a caller with this chain would be let in. It must have proved its key in a handshake

@@ -3,6 +3,7 @@
 //! returns configurations for rustls. It opens no file and no socket.
 
 mod endpoint;
+mod fixed_name;
 mod jks;
 mod keys;
 mod names;

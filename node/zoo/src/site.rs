@@ -74,6 +74,40 @@ pub fn addresses(text: &str) -> Option<Vec<(String, u16)>> {
     text.split(',').map(address).collect()
 }
 
+/// The state of a member of a site. docs/reference/sites.md#the-states-of-a-member has the table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberState {
+    /// It serves nobody: it has no data yet, or is between two of home's voters.
+    Joining,
+    /// It serves all clients.
+    InSync,
+    /// Home answers, but the writes arrive late.
+    Behind,
+    /// Home does not answer, or does not admit it.
+    CutOff,
+    /// It keeps its data, because home has less.
+    Refusing,
+    /// It was told to stop, so its silence means nothing.
+    Leaving,
+}
+
+impl MemberState {
+    const WORDS: [(Self, &str); 6] = [
+        (Self::Joining, "joining"),
+        (Self::InSync, "in-sync"),
+        (Self::Behind, "behind"),
+        (Self::CutOff, "cut-off"),
+        (Self::Refusing, "refusing"),
+        (Self::Leaving, "leaving"),
+    ];
+
+    /// True if clients can read old data from it.
+    #[must_use]
+    pub fn is_stale(self) -> bool {
+        matches!(self, Self::Behind | Self::CutOff | Self::Refusing)
+    }
+}
+
 /// How well a member of a site keeps up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
@@ -83,6 +117,8 @@ pub struct Progress {
     pub lag: u64,
     /// It has every write that is older than this.
     pub behind_ms: u64,
+    /// Its state; `None` if release 0.5.0 has sent the line, or has passed it on.
+    pub state: Option<MemberState>,
 }
 
 impl Progress {
@@ -91,14 +127,21 @@ impl Progress {
             serves: words.next()? == SERVING,
             lag: words.next()?.parse().ok()?,
             behind_ms: words.next()?.parse().ok()?,
+            state: words.next().and_then(|word| {
+                let mut all = MemberState::WORDS.into_iter();
+                Some(all.find(|it| it.1 == word)?.0)
+            }),
         })
     }
 }
 
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let state = if self.serves { SERVING } else { "waiting" };
-        write!(f, "{state} {} {}", self.lag, self.behind_ms)
+        let serves = if self.serves { SERVING } else { "waiting" };
+        write!(f, "{serves} {} {}", self.lag, self.behind_ms)?;
+        let mut all = MemberState::WORDS.into_iter();
+        let state = all.find(|it| Some(it.0) == self.state);
+        state.map_or(Ok(()), |(_, word)| write!(f, " {word}"))
     }
 }
 
@@ -358,7 +401,10 @@ mod tests {
 
     #[test]
     fn lines_come_back_whole_or_not_at_all() {
-        let hello = Hello::parse("report 235 1f serving 12 3400 later words").unwrap();
+        let hello = Hello::parse("report 235 1f serving 12 3400 behind later words").unwrap();
+        assert_eq!(hello.progress.state, Some(MemberState::Behind));
+        let older = Hello::parse("report 235 1f serving 12 3400").unwrap();
+        assert_eq!(older.progress.state, None);
         let contact = HomeContact {
             reply: Reply::parse("outdated 0x100000002").unwrap(),
             age_ms: None,

@@ -180,5 +180,6 @@ fn progress(serves: bool, behind_ms: u64) -> Progress {
         serves,
         lag: 0,
         behind_ms,
+        state: None,
     }
 }

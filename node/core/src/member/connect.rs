@@ -34,21 +34,24 @@ impl Member {
         request: ConnectRequest,
     ) {
         let timeout_ms = self.settings.granted_ms(request.timeout_ms);
-        if !self.is_serving() && !self.is_read_only() {
+        let (session, from) = (request.session, self.service.period().from);
+        let mut client = Client::new(session, timeout_ms, request.read_only, from);
+        let is_reader = self.takes_reader(cx, client);
+        if !self.is_serving() && !is_reader {
             return cx.maybe(
                 self.service
                     .hold(cx.clock.now, connection, request, timeout_ms),
             );
         }
-        if self.is_read_only() && !self.takes_reader(cx, &request)
-            || self.turns_clients_away() && !request.is_of_administrator()
-        {
+        // A session that was made for a reader cannot write, because no leader expects it.
+        let is_readers = self.local.contains(session) && !self.policy.has_local_sessions();
+        if is_readers && !is_reader || self.turns_clients_away() && !request.is_of_administrator() {
             return cx.work(Work::Close(connection));
         }
         // This client has seen writes that a promotion has lost. It may think that it holds a lock.
         let is_lost = self.peer.has_lost(request.last_zxid_seen);
         if is_lost && request.session != SessionId(0) {
-            return cx.work(self.refuse(connection, request.read_only.is_some()));
+            return cx.work(client.expired(connection, is_reader));
         }
         // A client that has seen a newer state than this server's must find another one.
         let seen_here = self.newest_known(cx);
@@ -61,12 +64,10 @@ impl Member {
             cx.work(Work::Close(connection));
             return;
         }
-        let (has_read_only, from) = (request.read_only.is_some(), self.service.period().from);
-        if request.session == SessionId(0) {
-            let client = Client::new(self.ids.allocate(), timeout_ms, has_read_only, from);
+        if session == SessionId(0) {
+            client.session = self.ids.allocate();
             return self.begin_session(cx, connection, client, &request);
         }
-        let session = request.session;
         let named = request.password.as_deref().unwrap_or_default();
         let is_right = is_password(&self.password(session), named);
         if !is_right && self.ids.password(session).is_none() {
@@ -76,27 +77,17 @@ impl Member {
             return;
         }
         if !is_right {
-            cx.work(self.refuse(connection, has_read_only));
+            cx.work(client.expired(connection, is_reader));
             return;
         }
         self.close(cx, self.connections.established(session));
-        let client = Client::new(session, timeout_ms, has_read_only, from);
+        self.close(cx, self.read_only.connection_of(session));
+        if is_reader {
+            return self.connect_reader(cx, connection, client, false);
+        }
         let old = self.connections.reconnect(connection, client);
         cx.maybe(old.map(Work::Close));
         self.ask_for_session(cx, connection);
-    }
-
-    /// True if a read-only server answers this handshake. Any other client keeps its session, and
-    /// looks for a quorum.
-    fn takes_reader(&self, cx: &Context<'_>, request: &ConnectRequest) -> bool {
-        let is_global = cx.replica.sessions().contains_key(&request.session);
-        // The others may end a global session. But a site's clients have no other server to go to,
-        // and without ephemeral nodes they hold no lock that they could lose unawares.
-        let may_stay =
-            self.peer.is_site() && cx.replica.tree().count_ephemerals(request.session, 1) == 0;
-        request.read_only == Some(true)
-            && (!is_global || may_stay)
-            && !self.local.is_upgrading(request.session)
     }
 
     /// The greatest zxid that a client may have seen. A read-only server can show a proposal that
@@ -117,10 +108,7 @@ impl Member {
         };
         let wanted = client.wanted();
         self.local.touch(self.session_time(cx.clock.now), wanted);
-        if self.is_read_only() {
-            let is_global = cx.replica.sessions().contains_key(&wanted.session);
-            self.answer_connect(cx, connection, is_global);
-        } else if matches!(self.service.mode(), Mode::Leader(_)) {
+        if matches!(self.service.mode(), Mode::Leader(_)) {
             let question = Question::MovedHere(connection, wanted.session);
             self.client_moved(cx.clock.now, wanted, question);
             self.run(cx);
@@ -142,9 +130,11 @@ impl Member {
             cx.work(Work::Reached(Limit::Tree, client.session));
             return cx.work(Work::Close(connection));
         }
+        if self.takes_reader(cx, client) {
+            return self.connect_reader(cx, connection, client, true);
+        }
         self.connections.connect(connection, client);
-        if self.is_read_only() || self.policy.has_local_sessions() && !request.is_of_administrator()
-        {
+        if self.policy.has_local_sessions() && !request.is_of_administrator() {
             self.keep_local(cx.clock.now, client);
             self.answer_connect(cx, connection, false);
         } else {
@@ -175,14 +165,14 @@ impl Member {
         if is_confirmed || is_local {
             let old = self.connections.establish(connection);
             self.close(cx, old);
-            let response = self.accepted(client);
+            let response = self.accepted(client, false);
             cx.work(Work::Connected {
                 connection,
                 response,
             });
         } else {
             self.connections.remove(connection);
-            cx.work(self.refuse(connection, client.has_read_only));
+            cx.work(client.expired(connection, false));
         }
     }
 
@@ -193,7 +183,7 @@ impl Member {
         }
         let client = self.connections.client(pending.connection?)?;
         self.connections.establish(pending.connection?);
-        Some(self.accepted(client))
+        Some(self.accepted(client, false))
     }
 
     fn password(&self, session: SessionId) -> [u8; 16] {
@@ -201,21 +191,14 @@ impl Member {
         known.unwrap_or_else(|| earlier::password(session))
     }
 
-    fn accepted(&self, client: Client) -> ConnectResponse {
+    pub(super) fn accepted(&self, client: Client, is_reader: bool) -> ConnectResponse {
         let password = self.password(client.session);
         ConnectResponse {
             protocol_version: 0,
             timeout_ms: client.timeout_ms,
             session: client.session,
             password: Bytes::copy_from_slice(&password),
-            read_only: client.has_read_only.then_some(self.is_read_only()),
-        }
-    }
-
-    fn refuse(&self, connection: ConnectionId, has_read_only: bool) -> Work {
-        Work::Connected {
-            connection,
-            response: ConnectResponse::expired(has_read_only.then_some(self.is_read_only())),
+            read_only: client.read_only.map(|_| is_reader),
         }
     }
 }

@@ -11,6 +11,8 @@
 
 use std::collections::BTreeMap;
 
+use super::work::Work;
+use crate::proto::client::ConnectResponse;
 use crate::proto::data::SessionTimeout;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::{SessionId, Time};
@@ -146,6 +148,12 @@ impl Connections {
         self.reconnecting.values().copied().collect()
     }
 
+    /// The clients whose handshake waits for the leader.
+    pub(super) fn in_handshake(&self) -> Vec<(ConnectionId, Client)> {
+        let all = self.all().map(|(id, client)| (id, *client));
+        Vec::from_iter(all.filter(|(id, client)| self.established(client.session) != Some(*id)))
+    }
+
     /// The connections whose clients meet a condition.
     pub(super) fn select(&self, condition: impl Fn(&Client) -> bool) -> Vec<ConnectionId> {
         let selected = self.all().filter(|(_, client)| condition(client));
@@ -158,8 +166,8 @@ impl Connections {
 pub(super) struct Client {
     pub(super) session: SessionId,
     pub(super) timeout_ms: i32,
-    /// True if its handshake had the read-only field; then the answer has it too.
-    pub(super) has_read_only: bool,
+    /// The read-only field of its handshake. The answer has one only if the handshake had.
+    pub(super) read_only: Option<bool>,
     /// True if a move of the session was applied while the handshake waited. The record does not
     /// name the server, so the client may be elsewhere.
     saw_move: bool,
@@ -174,16 +182,24 @@ impl Client {
     pub(super) fn new(
         session: SessionId,
         timeout_ms: i32,
-        has_read_only: bool,
+        read_only: Option<bool>,
         served_from: Time,
     ) -> Self {
         Self {
             session,
             timeout_ms,
-            has_read_only,
+            read_only,
             saw_move: false,
             was_held: false,
             served_from,
+        }
+    }
+
+    /// The answer that its session has expired.
+    pub(super) fn expired(self, connection: ConnectionId, is_reader: bool) -> Work {
+        Work::Connected {
+            connection,
+            response: ConnectResponse::expired(self.read_only.map(|_| is_reader)),
         }
     }
 

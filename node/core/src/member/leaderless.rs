@@ -11,15 +11,12 @@
 //! and the connections are closed.
 
 use super::connections::Connections;
-use super::local_sessions::LocalSessions;
 use super::pipeline::Pending;
 use super::work::Work;
-use super::{Context, HOLD_MS, Member};
+use super::{Context, Member};
 use crate::limits::{self, Limit};
-use crate::peer::history_state::HistoryState;
-use crate::proto::election::PeerState;
 use crate::replica::watch::ConnectionId;
-use crate::zxid::{SessionId, Time, Zxid};
+use crate::zxid::{SessionId, Time};
 
 impl Member {
     /// The leader is lost: keeps the clients if they can go on with the next one, or closes their
@@ -38,34 +35,6 @@ impl Member {
         }
         cx.work(work);
         self.close(cx, self.connections.overtaken());
-    }
-
-    /// Notes that an election begins or ends.
-    pub(super) fn role_changed(&mut self, cx: &mut Context<'_>, state: PeerState) {
-        if state == PeerState::Looking && self.policy.read_only {
-            // By then, no client waits for the next leader any more.
-            let due = cx.clock.now.after(self.settings.tick_ms.max(HOLD_MS));
-            self.service.plan_read_only(due);
-        } else if let Some(work) = self.service.end_read_only() {
-            self.connections = Connections::default();
-            cx.work(work);
-            if !self.policy.has_local_sessions() {
-                self.local = LocalSessions::new(self.peer.beat_ms());
-            }
-        }
-    }
-
-    /// It waits if the tree is about to be reloaded, or may be empty only because this server has
-    /// lost or never kept its data. Clients would conclude that their nodes were deleted.
-    pub(super) fn begin_read_only_if_due(&mut self, cx: &mut Context<'_>) {
-        let (peer, retry_ms) = (&self.peer, self.settings.tick_ms);
-        let has_data = self.committed > Zxid::ZERO || peer.config().is_voter(peer.my_id());
-        let may_begin =
-            has_data && peer.history_state() == HistoryState::Whole && !peer.is_truncating();
-        cx.maybe(
-            self.service
-                .begin_read_only(cx.clock.now, retry_ms, may_begin),
-        );
     }
 
     /// Closes the connections of clients whose sessions may soon end, because the leader has long
@@ -119,11 +88,10 @@ impl Member {
         has_clients.then_some(first.max(again))
     }
 
-    /// The connections on which pings may still be answered. Those of a read-only server need no
-    /// lease.
+    /// The connections on which pings may still be answered. Readers need no lease.
     fn open_connections(&self) -> impl Iterator<Item = &Connections> {
         let dismissed = self.service.dismissed().into_iter();
-        dismissed.chain((!self.is_read_only()).then_some(&self.connections))
+        dismissed.chain([&self.connections])
     }
 
     /// This server's history is replaced, or has a gap. Closes the connections of all clients with

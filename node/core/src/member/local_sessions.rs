@@ -216,6 +216,7 @@ impl Member {
         while let Some(session) = self.local.tracker.next_expired(known_until, 0) {
             self.local.remove(session);
             self.close(cx, self.connections.established(session));
+            self.close(cx, self.read_only.connection_of(session));
         }
     }
 }

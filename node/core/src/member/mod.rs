@@ -18,6 +18,7 @@ mod pipeline;
 pub mod prep;
 mod proposing;
 mod question;
+mod read_only;
 mod requests;
 mod routes;
 mod service;
@@ -51,6 +52,7 @@ use local_sessions::LocalSessions;
 use pipeline::Pipeline;
 pub use proposing::ProposalOptions;
 use question::Question;
+use read_only::ReadOnly;
 use requests::{answer_sync, may_pass};
 pub use service::HOLD_MS;
 use service::{Mode, Period, Service};
@@ -181,6 +183,7 @@ pub struct Member {
     pub(crate) session_grace: u32,
     peer: Peer,
     service: Service,
+    read_only: ReadOnly,
     local: LocalSessions,
     ids: SessionIds,
     /// Its present or last way to the leader.
@@ -210,6 +213,7 @@ impl Member {
             local: LocalSessions::new(peer.beat_ms()),
             peer,
             service: Service::default(),
+            read_only: ReadOnly::default(),
             route: ids.first_route(),
             ids,
             connections: Connections::default(),
@@ -244,19 +248,10 @@ impl Member {
         self.service.is_serving()
     }
 
-    /// True if it has no leader, and answers reads all the same.
-    #[must_use]
-    pub fn is_read_only(&self) -> bool {
-        matches!(self.service.mode(), Mode::ReadOnly)
-    }
-
-    /// The time until which reads may be answered.
+    /// The time until which reads may be answered, apart from those in read-only mode.
     #[must_use]
     pub fn fresh_until(&self) -> Time {
-        match self.is_read_only() {
-            true => Time(u64::MAX),
-            false => self.peer.fresh_until(),
-        }
+        self.peer.fresh_until()
     }
 
     /// The number of requests that wait for their commit.
@@ -269,7 +264,7 @@ impl Member {
     /// there.
     #[must_use]
     pub fn has_connection(&self, connection: ConnectionId) -> bool {
-        self.connections.contains(connection)
+        self.connections.contains(connection) || self.read_only.has(connection)
     }
 
     /// True if requests from a closed connection of this session still wait for their commits.
@@ -284,7 +279,12 @@ impl Member {
         let own = self
             .service
             .next_deadline(|| self.peer.next_zxid().is_some());
-        let all = [own, self.unheard_deadline(), self.local.next_deadline()];
+        let all = [
+            own,
+            self.unheard_deadline(),
+            self.local.next_deadline(),
+            self.read_only_deadline(),
+        ];
         all.into_iter()
             .flatten()
             .fold(self.peer.next_deadline(), Time::min)
@@ -380,6 +380,8 @@ impl Member {
             Effect::RoleChanged(role) => self.role_changed(cx, role.state),
             Effect::InstallSnapshot { zxid, rest, .. } => {
                 self.close_known_clients(cx);
+                // The new tree fires no watches. They are checked when the readers come back.
+                self.close_readers(cx);
                 self.committed = rest.last().map_or(*zxid, |last| last.zxid);
             }
             _ => {}
@@ -417,6 +419,7 @@ impl Member {
             Notice::NoteDigest(zxid) => cx.work(Work::NoteDigest(zxid)),
             Notice::AskTouched { link, zxid } => {
                 cx.tell_digests();
+                self.end_read_only_if_in_step(cx);
                 let sessions = self.take_touched(cx.clock.now);
                 cx.inputs.push_back(Input::Touched {
                     link,
@@ -461,6 +464,8 @@ impl Member {
         let TxnHeader {
             session, cxid, op, ..
         } = entry.header;
+        // An earlier request may give a reader a lock, or its session ends. It is judged anew.
+        self.close(cx, self.read_only.connection_of(session));
         let is_upgrade = self.policy.has_local_sessions() && self.local.committed(&mut entry);
         let is_of_others = !self.pipeline.has_requests(session);
         let (syncs, waiting) =
@@ -546,6 +551,7 @@ impl Member {
 
     fn closed(&mut self, connection: ConnectionId) {
         self.service.closed(connection);
+        self.read_only.closed(connection);
         if let Some(client) = self.connections.remove(connection) {
             self.pipeline.abandon(client.session, connection);
         }

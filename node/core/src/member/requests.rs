@@ -27,17 +27,12 @@ impl Member {
             .connections
             .client(connection)
             .is_some_and(|client| client.session == request.session);
-        match self.service.mode() {
-            Mode::ReadOnly if known && request.op == OpCode::CloseSession => {
-                self.close_local(cx, connection, &request)
-            }
-            Mode::ReadOnly if known => {
-                cx.reply(connection, request.xid, Err(ErrorCode::NOT_READ_ONLY))
-            }
-            _ if known && (self.is_serving() || self.service.lost_epoch().is_some()) => {
-                self.submit(cx, connection, request, 0)
-            }
-            _ => cx.work(Work::Close(connection)),
+        if known && (self.is_serving() || self.service.lost_epoch().is_some()) {
+            self.submit(cx, connection, request, 0);
+        } else if self.read_only.has(connection) {
+            self.write_of_reader(cx, connection, &request);
+        } else {
+            cx.work(Work::Close(connection));
         }
     }
 
@@ -96,11 +91,7 @@ impl Member {
             }
             Mode::Learner(_) => self.forward(cx, request),
             // The next leader will get it.
-            Mode::Stopped
-            | Mode::ReadOnlyDue(_)
-            | Mode::ReadOnly
-            | Mode::AwaitingFence
-            | Mode::Settling(_) => {}
+            Mode::Stopped | Mode::AwaitingFence | Mode::Settling(_) => {}
         }
     }
 

@@ -5,17 +5,11 @@
 //!      ┌───────────────────────────── the leader is lost ◄─────────────────────────────┐
 //!      ▼                                                                               │
 //!   Stopped ──in sync with a leader──► Settling ──its history is applied──► Learner or Leader
-//!    │   ▲     └──► AwaitingFence ────────┘
-//!    │   └──────────── an election has a winner ──┬─────────────────────────┐
-//!    └── an election begins, if allowed ──► ReadOnlyDue ──it takes long──► ReadOnly
+//!              └──► AwaitingFence ────────┘
 //! ```
 //!
 //! From the loss of a leader until the next one serves, clients are [held](super::leaderless) for a
-//! while.
-//!
-//! In read-only mode (docs/reference/protocol.md §2.12) all sessions are local. A global one is
-//! never answered, because the other servers may end it and give its locks away. That mode does not
-//! count as serving, and its clients are gone before the replica changes.
+//! while. [Read-only mode](super::read_only) does not count as serving.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -44,8 +38,6 @@ pub(super) struct Service {
 pub(super) enum Mode {
     #[default]
     Stopped,
-    ReadOnlyDue(Time),
-    ReadOnly,
     /// It is back with the same leader: see [`routes`](super::routes).
     AwaitingFence,
     /// With the next period's [`records_moves`](Period::records_moves).
@@ -113,12 +105,7 @@ impl Service {
         let overdue = || self.held.as_ref()?.due.keys().next().copied();
         match &self.mode {
             Mode::Leader(leading) => may_propose().then(|| leading.next_deadline()),
-            Mode::ReadOnlyDue(at) => overdue().into_iter().chain([*at]).min(),
-            Mode::Stopped
-            | Mode::ReadOnly
-            | Mode::AwaitingFence
-            | Mode::Settling(_)
-            | Mode::Learner(_) => overdue(),
+            Mode::Stopped | Mode::AwaitingFence | Mode::Settling(_) | Mode::Learner(_) => overdue(),
         }
     }
 
@@ -134,40 +121,6 @@ impl Service {
     pub(super) fn begin(&mut self, period: Period, leading: Option<Box<Leading>>) {
         self.period = period;
         self.mode = leading.map_or(Mode::Learner(VecDeque::new()), Mode::Leader);
-    }
-
-    /// An election begins. Read-only mode follows if it lasts until `due`.
-    pub(super) fn plan_read_only(&mut self, due: Time) {
-        if let Mode::Stopped = self.mode {
-            self.mode = Mode::ReadOnlyDue(due);
-        }
-    }
-
-    /// Begins read-only mode if it is due. If `may_begin` forbids that, asks again after
-    /// `retry_ms`.
-    pub(super) fn begin_read_only(
-        &mut self,
-        now: Time,
-        retry_ms: u64,
-        may_begin: bool,
-    ) -> Option<Work> {
-        if !matches!(self.mode, Mode::ReadOnlyDue(at) if at <= now) {
-            return None;
-        }
-        self.mode = match may_begin {
-            true => Mode::ReadOnly,
-            false => Mode::ReadOnlyDue(now.after(retry_ms)),
-        };
-        may_begin.then_some(Work::ServeReads)
-    }
-
-    /// An election has a winner.
-    pub(super) fn end_read_only(&mut self) -> Option<Work> {
-        let has_readers = matches!(self.mode, Mode::ReadOnly) && !mutant!(ReadersStay);
-        if let Mode::ReadOnlyDue(_) | Mode::ReadOnly = self.mode {
-            self.mode = Mode::Stopped;
-        }
-        has_readers.then_some(Work::CloseAll)
     }
 
     /// The leader is lost. If clients were served, holds them or takes them all out of

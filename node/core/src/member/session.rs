@@ -462,17 +462,19 @@ impl SessionTracker {
     /// True if the client's server has not reported on the whole timeout, and may still have the
     /// client.
     fn may_be_heard(&self, now: Time, uncollected_ms: u64, tracked: &Tracked) -> bool {
-        let leaves_doubt = |report: &Report| {
-            let is_silent = report.asked_at >= tracked.due.after(uncollected_ms);
-            !is_silent && now < after(report.arrived_at, tracked.timeout_ms)
+        let reported_by = tracked.due.after(uncollected_ms);
+        let leaves_doubt = |(link, report): (&LinkId, &Report)| {
+            report.asked_at < reported_by
+                && now < after(report.arrived_at, tracked.timeout_ms)
+                && now < link.report_deadline(reported_by, tracked.timeout_ms)
         };
         if tracked.is_disputed && tracked.owner.is_none() {
-            return self.reports.values().any(leaves_doubt);
+            return self.reports.iter().any(leaves_doubt);
         }
         let Some(Owner::Learner(link, _)) = tracked.owner.or(tracked.heard_by) else {
             return false;
         };
-        self.reports.get(&link).is_some_and(leaves_doubt)
+        self.reports.get_key_value(&link).is_some_and(leaves_doubt)
     }
 
     /// The number of sessions.

@@ -87,14 +87,13 @@ pub enum Work {
         /// This server's last zxid.
         here: Zxid,
     },
-    /// Stop serving. The connections stay open, and requests on them wait.
+    /// Stop serving. The connections stay open, and requests on them wait. Those that were answered
+    /// as read-only go on.
     Hold,
     /// Stop serving, and close every connection.
     CloseAll,
     /// Start serving clients.
     Serve,
-    /// The same without a leader. The member refuses all writes.
-    ServeReads,
 }
 
 impl Work {
@@ -203,6 +202,15 @@ pub fn perform(
             clients.reply(connection, xid, replica, &result);
             clients.answer_reads(connection, replica, watches);
         }
+        // The member has judged this reader before the last transactions were applied.
+        Work::Connected {
+            connection,
+            response,
+        } if response.read_only == Some(true)
+            && replica.tree().count_ephemerals(response.session, 1) > 0 =>
+        {
+            clients.close(connection)
+        }
         Work::Connected {
             connection,
             response,
@@ -224,7 +232,7 @@ pub fn perform(
         }
         Work::Hold => clients.hold(),
         Work::CloseAll => clients.close_all(),
-        Work::Serve | Work::ServeReads => clients.serve(),
+        Work::Serve => clients.serve(),
     }
 }
 

@@ -64,7 +64,7 @@ impl Peer {
     }
 
     /// On an observer that serves: the time from which it lags too far for new clients, unless its
-    /// lease is renewed. The members of a site share one link, so they stay ready.
+    /// lease is renewed. The members of a site stay ready, because all of them may lag.
     #[must_use]
     pub fn unready_from(&self) -> Option<Time> {
         let observes = matches!(&self.roles.current, Role::Observing(it) if it.is_broadcasting());
@@ -215,6 +215,12 @@ impl Peer {
     #[must_use]
     pub fn is_site(&self) -> bool {
         self.local.is_site()
+    }
+
+    /// True if it is a standby that keeps its data from a source that has less.
+    #[must_use]
+    pub fn refuses_source(&self) -> bool {
+        self.local.refusals > 0
     }
 
     /// True if this is a promoted standby, and only its former source can have had this zxid.

@@ -118,6 +118,11 @@ impl Client {
         self.is_open
     }
 
+    /// True if it is connected, and not in read-only mode.
+    pub(crate) fn may_write(&self) -> bool {
+        self.is_open && !self.is_read_only
+    }
+
     /// Gives the next request this number.
     pub(crate) fn count_from(&mut self, xid: i32) {
         self.xid = xid - 1;
@@ -387,6 +392,7 @@ impl World {
             ToClient::Reply(xid, zxid, answer) if self.clients[index].is_read_only => {
                 self.reader_is_answered(index, xid, zxid, &answer)
             }
+            ToClient::Event(..) if self.clients[index].is_read_only => self.counts.events += 1,
             ToClient::Connected(response) => self.connected_client(index, response),
             ToClient::Event(zxid, event, path) => {
                 if zxid.0 < 0 {

@@ -81,6 +81,13 @@ fn sites_read_while_the_link_is_down_and_lose_nothing_to_a_short_outage() {
 }
 
 #[test]
+fn sites_send_no_write_twice_and_keep_their_readers_while_they_refuse_home() {
+    for story in [sites::SAME_LEADER, sites::REFUSING] {
+        for_each_seed(0..depth::pick(4, 40), &story.setup, story.tell);
+    }
+}
+
+#[test]
 fn sites_keep_their_data_from_a_home_that_has_lost_its_own() {
     let story = sites::EMPTIED_HOME;
     for_each_seed(0..depth::pick(4, 40), &story.setup, story.tell);

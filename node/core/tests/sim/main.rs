@@ -47,6 +47,7 @@ mod service;
 mod sessions;
 mod shipper;
 mod sites;
+mod slow_sites;
 mod standby;
 mod stories;
 mod takeover;
@@ -155,6 +156,15 @@ fn clients_of_members_that_stay_up_notice_nothing() {
     let default = 0..depth::pick(4, 400);
     run_all(seeds(default), time_limit(), |seed| {
         disturbance::run(seed, traced)
+    });
+}
+
+#[test]
+fn sites_on_bad_links_serve_readers_and_keep_no_lock_of_the_dead() {
+    let traced = setting("SIM_TRACE").is_some();
+    let default = 0..depth::pick(4, 200);
+    run_all(seeds(default), time_limit(), |seed| {
+        slow_sites::run(seed, traced)
     });
 }
 

@@ -40,6 +40,7 @@ mod scenario;
 mod service;
 mod shipper;
 mod sites;
+mod slow_sites;
 mod standby;
 mod stories;
 mod trace;
@@ -69,6 +70,8 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::StandbyTakesAnySnapshot, standby::EMPTIED_SOURCE),
     (Mutant::StandbyGetsProposals, standby::FALSE_START),
     (Mutant::SitesAreTrusted, sites::IMPOSTOR),
+    (Mutant::ResentAcrossEpochs, sites::SAME_LEADER),
+    (Mutant::CallsEndReads, sites::REFUSING),
     (Mutant::SyncAsksNoQuorum, DEPOSED),
     (Mutant::GoneFollowersAcks, TAKEN_BACK),
     (Mutant::RestartForgetsCopies, repairs::SPREAD),
@@ -161,6 +164,7 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
         (None, Mutant::BurstPaysForProbes | Mutant::OldPingsShowStall) => {
             innocence::run(seed, traced)
         }
+        (None, Mutant::LagStopsReads | Mutant::LagKeepsLocks) => slow_sites::run(seed, traced),
         (None, Mutant::GrantsLag) => grants::run(seed, traced),
         (None, Mutant::RestoreOutlivesLeader) => restore::run(seed, traced),
         (

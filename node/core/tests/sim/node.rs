@@ -55,8 +55,6 @@ pub(crate) struct Node {
     pub(crate) reported_up: BTreeSet<ServerId>,
     /// True while it serves clients.
     pub(crate) serving: bool,
-    /// True if it last began to do that without a leader.
-    pub(crate) is_read_only: bool,
     /// The offset of its wall clock.
     pub(crate) skew_ms: i64,
     pub(crate) clock: LocalClock,
@@ -115,7 +113,6 @@ impl Node {
             superseded: Vec::new(),
             reported_up: BTreeSet::new(),
             serving: false,
-            is_read_only: false,
             skew_ms,
             clock: LocalClock::EXACT,
             is_paused: false,
@@ -145,7 +142,6 @@ impl Node {
         self.flushing = false;
         self.is_stuck = false;
         self.serving = false;
-        self.is_read_only = false;
         self.watches = WatchTable::new();
         self.steps.clear();
         self.received.clear();
@@ -357,17 +353,15 @@ impl World {
         } = self;
         let node = nodes.get_mut(&id).unwrap();
         let mut outbox = Outbox::new(id, node.life, connections);
+        let is_site = node.is_site && node.standby == Standby::Following;
         for work in all {
             if let Work::Apply { entry, .. } = &work {
-                let is_site = node.is_site && node.standby == Standby::Following;
                 checkers.applies(id, &node.tree, entry, is_site);
                 node.tree.history.push(entry.header.zxid);
             }
             let is_apply = matches!(work, Work::Apply { .. });
             match work {
-                Work::ServeReads => node.is_read_only = true,
-                Work::CloseAll => node.is_read_only = false,
-                Work::Apply { .. } | Work::Serve if node.is_read_only => {
+                Work::Apply { .. } | Work::Serve if !is_site && outbox.has_readers() => {
                     panic!("server {id} has a leader, but has not ended read-only mode")
                 }
                 Work::Serve => checkers.serves(id, &node.tree),
@@ -608,6 +602,10 @@ impl World {
 impl Node {
     pub(crate) fn member(&self) -> Option<&Member> {
         self.server.as_ref().map(Server::member)
+    }
+
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.member().is_some_and(Member::is_read_only)
     }
 
     /// Committed transactions that wait to be applied.

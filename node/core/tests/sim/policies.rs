@@ -129,7 +129,10 @@ fn a_server_that_has_lost_its_data_shows_nobody_an_empty_tree() {
     world.crash(LEADER);
     world.empty_disk(ONE);
     world.start(ONE);
-    assert!(!world.run_until(world.now + 10_000, |w| w.nodes[&ONE].serving));
+    assert!(
+        !world.run_until(world.now + 10_000, |w| w.nodes[&ONE].serving
+            || w.nodes[&ONE].is_read_only())
+    );
 }
 
 #[test]

@@ -60,6 +60,7 @@ pub(crate) struct Connection {
     /// The reads behind the write that was answered last.
     due: Vec<(i32, Request)>,
     closing: bool,
+    is_reader: bool,
 }
 
 impl Connection {
@@ -88,6 +89,7 @@ impl Connection {
             in_flight: VecDeque::new(),
             due: Vec::new(),
             closing: false,
+            is_reader: false,
         }
     }
 }
@@ -125,6 +127,11 @@ impl<'a> Outbox<'a> {
     pub(crate) fn finish(self, serving: &mut bool) -> Vec<(ConnectionId, ToClient)> {
         *serving = self.serving.unwrap_or(*serving);
         self.sent
+    }
+
+    pub(crate) fn has_readers(&self) -> bool {
+        let mut readers = self.connections.values().filter(|it| it.is_reader);
+        readers.any(|it| (it.node, it.life) == (self.node, self.life) && !it.closing)
     }
 
     fn open(&mut self, id: ConnectionId) -> Option<&mut Connection> {
@@ -189,6 +196,7 @@ impl Clients for Outbox<'_> {
 
     fn connected(&mut self, to: ConnectionId, response: &ConnectResponse) {
         if let Some(connection) = self.open(to) {
+            connection.is_reader = response.read_only == Some(true);
             connection.session = Some(SessionTimeout {
                 session: response.session,
                 timeout_ms: response.timeout_ms,
@@ -328,7 +336,7 @@ impl World {
             let Some((_, request)) = connection.input.front() else {
                 return;
             };
-            let serving = self.nodes[&node].serving;
+            let serving = self.nodes[&node].serving || connection.is_reader;
             if !request.op().is_write()
                 && let Some(reads) = connection.in_flight.back_mut()
             {

@@ -14,8 +14,10 @@ use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, Packet, Route};
 use node_core::replica::{acl, path};
 use node_core::zxid::{Epoch, ServerId, Zxid};
 
+use crate::checkers::Checkers;
 use crate::client::Mood;
 use crate::client::requests::create;
+use crate::disk::Disk;
 use crate::reconfig::{Part, changes};
 use crate::runner::Outcome;
 use crate::scenario::{THREE, recover};
@@ -94,7 +96,7 @@ pub(crate) const OUTAGE: Story = Story {
         world.request(0, create("/lock".into(), 1, Bytes::new()));
         world.run_for(200);
         cut_off(world);
-        let reads = |w: &World| w.nodes[&STANDBYS[0]].is_read_only && w.clients[1].is_open();
+        let reads = |w: &World| w.nodes[&STANDBYS[0]].is_read_only() && w.clients[1].is_open();
         assert!(world.run_until(world.now + 8000, reads), "nobody reads");
         let connection = world.clients[1].connection();
         let has_lost_it = |w: &World| w.clients[1].connection() != connection;
@@ -121,6 +123,58 @@ pub(crate) const OUTAGE: Story = Story {
         world.run_for(8000);
         assert!(world.checkers.model.sessions.contains(&session) && world.is_healthy());
         assert!(world.nodes.values().all(|it| !it.has_copied));
+    },
+};
+
+/// A site loses its connection while its client's writes wait for home's disks, and comes back to
+/// the same leader. It has no fence, so it must not send them again.
+pub(crate) const SAME_LEADER: Story = Story {
+    setup: Setup {
+        clients: 2,
+        ..THREE
+    },
+    tell: |world| {
+        begin(world);
+        (0..2).for_each(|client| come_to(world, client, STANDBYS[0]));
+        world.mood = Mood::Calm;
+        for home in source(world) {
+            world.nodes.get_mut(&home).unwrap().disk_ms = 200;
+        }
+        for _ in 0..10 {
+            let ms = world.rng.range(200, 600);
+            world.run_for(ms);
+            (source(world).into_iter()).for_each(|home| world.cut(STANDBYS[0], home));
+        }
+        recover(world);
+    },
+};
+
+/// Home has lost its data, so the site fetches the tree again and again, only to refuse it.
+/// A reader stays through all of that.
+pub(crate) const REFUSING: Story = Story {
+    setup: Setup {
+        clients: 1,
+        ..THREE
+    },
+    tell: |world| {
+        world.set_policy(READS_ALONE, &STANDBYS);
+        begin(world);
+        come_to(world, 0, STANDBYS[0]);
+        assert!(world.run_until(world.now + 2000, World::is_healthy));
+        for id in source(world) {
+            world.crash(id);
+            world.nodes.get_mut(&id).unwrap().disk = Disk::default();
+        }
+        let reads = |w: &World| w.clients[0].is_open() && !w.clients[0].may_write();
+        assert!(world.run_until(world.now + 8000, reads), "nobody reads");
+        let connection = world.clients[0].connection();
+        (world.checkers, world.acknowledged) = (Checkers::new(), Zxid::ZERO);
+        source(world).into_iter().for_each(|id| world.start(id));
+        // A follower lets a site wait that is ahead of it, so a call must reach the leader.
+        let refuses = |w: &World| w.peer(STANDBYS[0]).refuses_source();
+        assert!(world.run_until(world.now + 100_000, refuses));
+        world.run_for(5000);
+        assert_eq!(world.clients[0].connection(), connection, "calls end reads");
     },
 };
 
@@ -164,19 +218,19 @@ impl World {
     }
 }
 
-const READS_ALONE: ClientPolicy = ClientPolicy {
+pub(crate) const READS_ALONE: ClientPolicy = ClientPolicy {
     sessions: SessionKind::Global,
     read_only: true,
     leader_serves: true,
 };
 
-fn begin(world: &mut World) {
+pub(crate) fn begin(world: &mut World) {
     world.options.masters_from = Some(8);
     begin_with(world, "");
     world.mood = Mood::Quiet;
 }
 
-fn cut_off(world: &mut World) {
+pub(crate) fn cut_off(world: &mut World) {
     for home in source(world) {
         STANDBYS
             .into_iter()

@@ -301,7 +301,7 @@ fn wait_until_at_rest(world: &mut World) {
             let is_writing = node.flushing || !node.snapshots.is_empty();
             w.peer(*id).state() == PeerState::Looking && !is_writing
         };
-        STANDBYS.iter().all(rests) && !w.clients.iter().any(Client::is_open)
+        STANDBYS.iter().all(rests) && !w.clients.iter().any(Client::may_write)
     };
     assert!(
         world.run_until(world.now + 20_000, is_at_rest),

@@ -434,7 +434,7 @@ impl World {
     pub(crate) fn is_healthy(&self) -> bool {
         self.leader().is_some()
             && self.nodes.values().all(|n| {
-                n.serving && !n.is_read_only && n.tree.history.len() == self.checkers.zxids.len()
+                n.serving && !n.is_read_only() && n.tree.history.len() == self.checkers.zxids.len()
             })
     }
 

@@ -86,7 +86,9 @@ impl Task {
         let mut replica = shared.replica.write();
         let earlier = {
             let mut outbox = connection.outbox.lock();
-            let may_answer = !outbox.closing && shared.is_serving() && shared.freshness.is_fresh();
+            let may_answer = !outbox.closing
+                && shared.serves(connection)
+                && !shared.is_stale_for(connection, Instant::now());
             may_answer.then(|| outbox.take_all())?
         };
         let mut watches = shared.watches.lock();

@@ -250,7 +250,7 @@ impl Task {
             let Some(began) = began else {
                 return self.end();
             };
-            if self.shared.is_serving() && !self.shared.freshness.is_fresh_at(began) {
+            if self.shared.is_stale_for(&self.connection, began) {
                 return Pause::Freshness;
             }
             if matches!(self.progress, Progress::LongRead) {
@@ -348,7 +348,7 @@ impl Task {
         let replica = shared.replica.read();
         // Without a leader, only pings are answered. The driver changes this under the replica's
         // lock.
-        let (serving, mut outbox) = (shared.is_serving(), connection.outbox.lock());
+        let (serving, mut outbox) = (shared.serves(&connection), connection.outbox.lock());
         taken.zxid = replica.last_zxid();
         for n in while_in_time(began) {
             if let Some(pause) = pause_for(&outbox) {

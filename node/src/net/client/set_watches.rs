@@ -66,7 +66,7 @@ impl Task {
         }
         held.may_be_due = held.may_be_due && self.shared.watches.lock().has_due(id);
         let has_frame = held.frames.front().is_some_and(|(then, _)| *then < ids);
-        (held.may_be_due || has_frame) && self.shared.is_serving()
+        (held.may_be_due || has_frame) && self.shared.serves(&self.connection)
     }
 
     /// Tries some of them again. `None` if the connection is to close.

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use node_core::limits;
 use node_core::peer::effect::{Input, LinkId};
+use rustls::pki_types::ServerName;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
@@ -20,6 +21,7 @@ use crate::inbox::{Message, Report};
 use crate::net::quorum::{self, Arrived};
 use crate::net::wire::Wire;
 use crate::shared::Shared;
+use crate::sites::Own;
 
 /// Opens the connection from which this server learns.
 pub(crate) async fn dial(link: LinkId, shared: Arc<Shared>, report: Report) {
@@ -48,30 +50,43 @@ pub(crate) async fn dial(link: LinkId, shared: Arc<Shared>, report: Report) {
 /// Tells home this server's progress, and learns home's, for ever.
 pub(crate) async fn keep_in_touch(shared: Arc<Shared>) {
     loop {
-        if let Err(error) = exchange_lines(&shared).await {
-            let cause = error.get_ref().and_then(|it| it.downcast_ref());
-            let reception = match cause {
-                Some(rustls::Error::InvalidCertificate(_)) => Reception::Untrusted,
-                _ => Reception::Unreachable,
-            };
-            note(&shared, reception.into(), Some(&error));
+        match exchange_lines(&shared).await {
+            // No pause: a new Secret may be the end of this member, and home must hear that.
+            Ok(Ended::ByNewFiles) => continue,
+            Ok(Ended::ByHome) => {}
+            Err(error) => {
+                let cause = error.get_ref().and_then(|it| it.downcast_ref());
+                let reception = match cause {
+                    Some(rustls::Error::InvalidCertificate(_)) => Reception::Untrusted,
+                    _ => Reception::Unreachable,
+                };
+                note(&shared, reception.into(), Some(&error));
+            }
         }
         tokio::time::sleep(REPORT_EVERY).await;
     }
 }
 
-/// Returns when home ends the exchange, or when the files have changed and must be tried.
-async fn exchange_lines(shared: &Arc<Shared>) -> io::Result<()> {
+/// Why an exchange of lines is over.
+enum Ended {
+    ByHome,
+    ByNewFiles,
+}
+
+async fn exchange_lines(shared: &Arc<Shared>) -> io::Result<Ended> {
     let mut call = Call::begin(shared).await?;
     loop {
         let reply = call.say_hello(shared, false).await?;
         note(shared, reply, None);
         if !reply.reception.is_admitted() {
-            return Ok(());
+            return Ok(Ended::ByHome);
         }
-        tokio::time::sleep(REPORT_EVERY).await;
-        if read_files(shared).await? != call.files {
-            return Ok(());
+        // Home takes a member that falls silent without a word for one that serves old data.
+        let is_leaving = timeout(REPORT_EVERY, shared.leaving.notified())
+            .await
+            .is_ok();
+        if !is_leaving && read_files(shared).await? != call.files {
+            return Ok(Ended::ByNewFiles);
         }
     }
 }
@@ -116,7 +131,12 @@ impl Call {
         let turn = shared.home.lock().next_turn();
         addresses.rotate_left(turn % files.addresses.len());
         let attempts = addresses.into_iter().map(|(host, port)| {
-            let (shared, connector, name) = (shared.clone(), connector.clone(), name.clone());
+            let (shared, connector) = (shared.clone(), connector.clone());
+            // A proxy routes by the name in the handshake, which cannot be an IP address.
+            let name = match ServerName::try_from(host.clone()) {
+                Ok(called @ ServerName::DnsName(_)) => called,
+                _ => name.clone(),
+            };
             let connect = async move {
                 let stream = crate::net::call(&shared.addresses, None, &host, port).await?;
                 crate::net::guard(&stream, shared.time_limit(limits::LEADER_UNACKNOWLEDGED_MS))?;
@@ -130,15 +150,15 @@ impl Call {
     }
 
     async fn say_hello(&mut self, shared: &Shared, learns: bool) -> io::Result<Reply> {
-        let (id, serves) = {
+        let (id, own) = {
             let status = shared.status.lock();
-            (status.my_id, status.serving)
+            (status.my_id, Own::from(&*status))
         };
         let hello = Hello {
             learns,
             id: u8::try_from(id.0).map_err(|_| io::Error::other("myid is above 255"))?,
             edition: self.files.edition.clone(),
-            progress: shared.home.lock().contact(Instant::now(), serves).progress,
+            progress: shared.home.lock().contact(Instant::now(), own).progress,
         };
         let exchange = async {
             send_line(&mut self.wire, hello).await?;

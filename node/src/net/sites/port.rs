@@ -77,6 +77,12 @@ impl SitePort {
                 "sites is set, but this server has no certificate to show them; set sslQuorum=true"
             );
         };
+        let quorum = self.shared.config.quorum.as_ref();
+        if quorum.is_some_and(|it| !it.options.has_masters()) {
+            tracing::warn!(
+                "observerMaster.minObservers is 0, so only the leader serves sites, and followers hang up on them. Remove the key to spread their load"
+            );
+        }
         let listener = open_when_free(SocketAddr::new(self.host, port)).await;
         let places = Arc::new(Semaphore::new(limits::QUORUM_LINKS));
         let check = |stream, from| self.clone().greet(certificates.clone(), stream, from);

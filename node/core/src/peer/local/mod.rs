@@ -90,7 +90,8 @@ pub struct PeerOptions {
 
 impl PeerOptions {
     /// True if this server may be an observer master, or learn from one.
-    pub(crate) fn has_masters(&self) -> bool {
+    #[must_use]
+    pub fn has_masters(&self) -> bool {
         self.has_relays || self.masters_from.is_some()
     }
 }
@@ -165,6 +166,8 @@ pub(crate) struct Local {
     /// The last leader whose epoch or snapshot this server has refused, with the time until which
     /// it does not join that one again.
     pub(crate) refused: Option<(ServerId, Time)>,
+    /// On a standby: how often it has refused its source since it last served.
+    pub(crate) refusals: u32,
     /// Leaders that this server has lost, each with the time until which it does not vote for them.
     pub(crate) avoided: BTreeMap<ServerId, Time>,
     /// The voter that the last leader has handed over to, until the next election takes it, and
@@ -213,7 +216,6 @@ impl Local {
             last_seen_config,
             history_state,
         } = recovered;
-        let observer = config.is_observer();
         let keeps_disk = config.keeps_disk(last_seen_config.as_ref());
         let copied_to = copied_before_start(&config, options, accepted_epoch, last_zxid);
         // If its disk was lost, so were the promises it made before the restart. It then waits
@@ -226,12 +228,12 @@ impl Local {
         };
         Self {
             my_id: config.my_id,
+            observer: config.is_observer(),
             timing: config.timing,
             last_counter: config.last_counter,
             reconfig_enabled: config.reconfig_enabled,
             keeps_disk,
             owes_epoch: false,
-            observer,
             accepted_epoch,
             current_epoch,
             late_promise: Epoch(0),
@@ -255,6 +257,7 @@ impl Local {
             is_restored: false,
             older_leader: None,
             refused: None,
+            refusals: 0,
             avoided: BTreeMap::new(),
             successor: None,
             leader_heard_at: now,

@@ -106,6 +106,7 @@ impl Local {
         theirs: Epoch,
         effects: &mut Effects,
     ) {
+        self.refusals = self.refusals.max(1);
         let (source, ours) = (source_under(leader), self.current_epoch);
         self.warn(leader, format!(
             "{source} with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. {FIX}"
@@ -113,7 +114,7 @@ impl Local {
     }
 
     /// Stays away from a leader whose snapshot lacks something. Each attempt costs it another one,
-    /// so the pauses grow.
+    /// so the pauses grow. Those of a site grow further, because its link may be slow or metered.
     pub(crate) fn refuse_source(
         &mut self,
         now: Time,
@@ -124,7 +125,12 @@ impl Local {
         let pause_ms = self
             .timing
             .doubled(self.timing.connect_ms, self.slow_attempts);
-        self.refused = Some((leader, now.after(pause_ms)));
+        let times = match self.is_site() {
+            true => u64::from(self.refusals).clamp(1, SITE_PAUSES_MAX),
+            false => 1,
+        };
+        self.refusals = self.refusals.saturating_add(1);
+        self.refused = Some((leader, now.after(times * pause_ms)));
         let source = source_under(leader);
         self.warn(leader, format!(
             "{source}, but lacks what this standby has at {path:?}: it does not follow. If this lasts, the source has lost data, or is another ensemble. {FIX}"
@@ -138,5 +144,8 @@ fn source_under(leader: ServerId) -> String {
         _ => format!("server {leader} leads the source"),
     }
 }
+
+/// Five minutes with the usual `initLimit`.
+const SITE_PAUSES_MAX: u64 = 15;
 
 const FIX: &str = "To keep the standby's data, stop the source and promote the standby. To accept the source's, stop this server and empty its version-2 directories";

@@ -13,9 +13,25 @@ pub(super) mod screen;
 
 use bytes::Bytes;
 
+use crate::peer::effect::LinkId;
 use crate::proto::CONFIG_NODE;
 use crate::proto::client::{OpCode, Request};
 use crate::proto::quorum::{ForwardedRequest, Route};
+use crate::zxid::Time;
+
+impl LinkId {
+    /// The time until which an overdue session is kept because this learner's reports are late.
+    ///
+    /// A site can lag for minutes, and home's own clients may wait for that session's lock. Half a
+    /// timeout is enough: the site lets a client go when its lease is two thirds of a timeout old,
+    /// and clients are heard every third.
+    pub(crate) fn report_deadline(self, due: Time, timeout_ms: i32) -> Time {
+        match self.is_of_site() && !mutant!(LagKeepsLocks) {
+            true => due.after(u64::try_from(timeout_ms).unwrap_or(0) / 2),
+            false => Time(u64::MAX),
+        }
+    }
+}
 
 /// True if home takes this request from a site. With a route, a site could pass for one of home's
 /// servers.

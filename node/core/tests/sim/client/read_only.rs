@@ -38,6 +38,7 @@ impl World {
         let sent = client.in_flight.pop_front().expect("a request waits");
         assert_eq!(sent.xid, xid, "a reader is answered out of order");
         assert!(zxid >= client.last_zxid, "a reader goes back to {zxid}");
+        client.last_zxid = zxid;
         self.counts.read_only += 1;
         match &sent.request {
             Request::CloseSession => assert!(answer.is_ok(), "{answer:?}"),

@@ -295,6 +295,7 @@ impl Learner {
             return Ok(());
         }
         self.state = State::Broadcasting;
+        cx.local.refusals = 0;
         let has_leases = self.feature_level.has(Extension::Leases);
         cx.local.lag.begin(cx.now, self.relay, has_leases);
         #[cfg(feature = "mutants")]

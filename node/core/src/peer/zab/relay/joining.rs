@@ -22,7 +22,7 @@ impl Relay {
                     accepted_epoch,
                     info,
                 } if self.unidentified.contains_key(&link)
-                    && !self.is_late(cx)
+                    && (link.is_of_site() || !self.is_late(cx))
                     && admits(cx, accepted_epoch, &info) =>
                 {
                     self.introduce(cx, link, &info)
@@ -75,9 +75,11 @@ impl Relay {
     /// True if an observer would gain nothing here, because this server lags itself, or all of its
     /// observers do. So nobody changes masters while the leader is slow, or during a burst of
     /// writes that is too much for all masters. Half the usual lag counts, because the caller may
-    /// be the first to get late.
+    /// be the first to get late. A site has no choice, and its lag says nothing about this server.
     fn is_late(&self, cx: &Context<'_>) -> bool {
-        let of_observers = self.active().map(|it| it.asked_at).max();
+        let own = self.observers.iter().filter(|(link, _)| !link.is_of_site());
+        let own = own.filter(|(_, it)| it.learner.state == LearnerState::Active);
+        let of_observers = own.map(|(_, it)| it.learner.asked_at).max();
         let mut in_step_at = of_observers.into_iter().chain(cx.local.in_step_at());
         in_step_at.any(|at| at.after(cx.local.timing.late_ms() / 2) <= cx.now)
     }

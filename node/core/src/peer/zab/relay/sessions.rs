@@ -17,8 +17,9 @@ use crate::zxid::{SessionId, Time};
 /// The sessions that one observer may still have. Empty if the leader grants no leases.
 #[derive(Debug, Default)]
 pub(super) struct Sessions {
-    /// When each ends if its client stays silent.
-    due: BTreeMap<SessionId, Time>,
+    /// When each ends if its client stays silent, and its timeout. A report names only what is left
+    /// of that, so this is the most that any has named.
+    due: BTreeMap<SessionId, (Time, i32)>,
     by_time: BTreeSet<(Time, SessionId)>,
     /// When the observer named the clients that have stayed with it during an election.
     first_report: Option<Time>,
@@ -45,8 +46,11 @@ impl Sessions {
         })
     }
 
-    fn extend(&mut self, session: SessionId, until: Time) {
-        let due = self.due.entry(session).or_insert(until);
+    fn extend(&mut self, now: Time, heard: SessionTimeout) {
+        let (session, left_ms) = (heard.session, heard.timeout_ms);
+        let until = now.after(u64::try_from(left_ms).unwrap_or(0));
+        let (due, timeout_ms) = self.due.entry(session).or_insert((until, left_ms));
+        *timeout_ms = left_ms.max(*timeout_ms);
         self.by_time.remove(&(*due, session));
         *due = until.max(*due);
         self.by_time.insert((*due, session));
@@ -86,10 +90,7 @@ impl Relay {
         if let Some(observer) = self.observers.get_mut(&link)
             && self.feature_level.has(Extension::Leases)
         {
-            observer.sessions.extend(
-                heard.session,
-                now.after(u64::try_from(heard.timeout_ms).unwrap_or(0)),
-            );
+            observer.sessions.extend(now, heard);
         }
     }
 
@@ -97,16 +98,21 @@ impl Relay {
     /// enough for one that is overdue: the leader then waits for the next report.
     pub(crate) fn add_to_report(&mut self, now: Time, report: &mut Vec<SessionTimeout>) {
         report.append(&mut self.heard);
-        for observer in self.observers.values() {
-            let overdue = observer
-                .sessions
-                .by_time
-                .iter()
-                .take_while(|(due, _)| *due <= now);
-            report.extend(overdue.map(|&(_, session)| SessionTimeout {
-                session,
-                timeout_ms: 1,
-            }));
+        for (link, observer) in &mut self.observers {
+            let Sessions { due, by_time, .. } = &mut observer.sessions;
+            let overdue = by_time.iter().take_while(|(at, _)| *at <= now);
+            for (at, session) in Vec::from_iter(overdue.copied()) {
+                if now < link.report_deadline(at, due[&session].1) {
+                    let timeout_ms = 1;
+                    report.push(SessionTimeout {
+                        session,
+                        timeout_ms,
+                    });
+                } else {
+                    by_time.remove(&(at, session));
+                    due.remove(&session);
+                }
+            }
         }
     }
 }

@@ -3552,6 +3552,11 @@ spec:
                     format: date-time
                     nullable: true
                     type: string
+                  detached:
+                    description: |-
+                      True if `spec.follow` was removed after the promotion. If that is set again, the members
+                      stop.
+                    type: boolean
                   home:
                     description: 'On a site: what its Secret has said.'
                     nullable: true
@@ -3568,6 +3573,10 @@ spec:
                         default: ''
                         description: The server ids that they may have.
                         type: string
+                      sessionHash:
+                        description: A hash of home's session secret. Members restart when it changes.
+                        nullable: true
+                        type: string
                       settings:
                         additionalProperties:
                           type: string
@@ -3581,6 +3590,10 @@ spec:
                         description: The site's name at home.
                         type: string
                     type: object
+                  secretName:
+                    description: 'On a site: the name of its Secret. It stays in force, too.'
+                    nullable: true
+                    type: string
                   servers:
                     additionalProperties:
                       type: string
@@ -3613,7 +3626,7 @@ spec:
                     - Promoted
                     type: string
                   zxid:
-                    description: The last transaction of the source that a future voter has on disk.
+                    description: The last transaction of the source that a member has on disk.
                     nullable: true
                     type: string
                 type: object
@@ -4274,7 +4287,7 @@ spec:
                   description: A site as last observed. Home lists each of its sites, and a site lists itself.
                   properties:
                     address:
-                      description: The address that it calls.
+                      description: The address that it calls. Its Secret may have a longer or a shorter list by now.
                       nullable: true
                       type: string
                     completeUntil:
@@ -4286,8 +4299,15 @@ spec:
                       description: The edition of the Secret that its members last had.
                       nullable: true
                       type: string
+                    formerIds:
+                      description: |-
+                        The ids that it has had before `maxMembers` changed. They are admitted until no member uses
+                        them.
+                      items:
+                        type: string
+                      type: array
                     ids:
-                      description: 'The server ids that are reserved for it: `235-254`.'
+                      description: 'The server ids that are reserved for it: `108-127`.'
                       nullable: true
                       type: string
                     lag:

@@ -553,14 +553,18 @@ impl Backend for LocalBackend {
         step: &Step,
     ) -> Result<(), BackendError> {
         match step {
-            Step::Bootstrap { voters, observers } => self.bootstrap(voters, observers),
+            Step::Bootstrap { voters, observers } | Step::Enlist { voters, observers } => {
+                self.bootstrap(voters, observers)
+            }
             Step::Start { ids } => {
                 // A failure does not hold up the others.
                 let started = ids.iter().map(|id| self.start(desired, observed, *id));
                 started.reduce(Result::and).unwrap_or(Ok(()))
             }
             Step::Create { ids, role } => {
-                ids.iter().try_for_each(|id| self.create(*id, *role, false))
+                let founds = observed.standby().is_some();
+                ids.iter()
+                    .try_for_each(|id| self.create(*id, *role, founds))
             }
             Step::Return { ids } => ids.iter().try_for_each(|id| self.set_retired(*id, false)),
             Step::Join { version, .. }

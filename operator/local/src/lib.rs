@@ -152,6 +152,8 @@ async fn run(options: Options) -> Result<(), StartError> {
 
 /// Waits for the next pass. An edit or a dead member ends a long pause early.
 async fn wait(pause: Duration, manifest: &Manifest, backend: &mut LocalBackend) {
+    // Signals are only noticed while this task rests, and passes may follow without a pause.
+    tokio::task::yield_now().await;
     let end = Instant::now() + pause;
     while let Some(left) = end.checked_duration_since(Instant::now()) {
         tokio::time::sleep(left.min(PAUSE_AT_REST)).await;

@@ -66,6 +66,10 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
     let mut observed = facts.found.clone();
     observed.set_old_servers(cluster, &facts.old_set, &facts.files);
     observed.set_recovery(Recovery::recorded(status, facts.now));
+    // A standby's first membership is empty, too, once it is scaled to 0.
+    if status.follow.is_none() {
+        observed.forget_unfinished_restore();
+    }
     observed.recovery.seed = facts.seed.clone();
     let marks = Vec::from_iter(facts.marks.iter().map(String::as_str));
     observed.set_follow(cluster.follow.as_ref(), status.follow.as_ref(), &marks);
@@ -81,6 +85,7 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
         member.disk = facts.disks.get(id).copied();
         member.stale_file |= facts.lack_secret.contains(id);
     }
+    observed.outdate_stale_standbys();
     observed.set_address_roles(status.server_ids.as_ref());
     observed.set_absent(status.observers_before_update.map(|it| it as usize));
     observed.is_calm = leader::is_calm(&observed, status, facts.now);

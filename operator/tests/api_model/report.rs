@@ -28,7 +28,7 @@ impl World {
                 .ensemble
                 .servers
                 .get(&uid)
-                .is_some_and(|server| self.is_serving(server));
+                .is_some_and(|server| self.is_serving(server) || self.takes_readers(server));
             let unready = if serves { 0 } else { run.unready + 1 };
             if let Some(run) = self.runs.get_mut(&uid) {
                 run.unready = unready;

@@ -103,7 +103,18 @@ fn before_stop(world: &mut World, key: &Key, pod: &Value) {
         }
     }
     let (is_lost, wanted) = (world.ensemble.robbed, world.wanted());
-    if wanted.is_ok_and(|it| it.suspended || is_lost && it.recover_from.is_some()) {
+    let has_own_history = world
+        .ensemble
+        .servers
+        .values()
+        .all(|it| it.promoted_at == 0);
+    if wanted.is_ok_and(|it| {
+        let follow = it
+            .follow
+            .filter(|it| it.promote_at.is_none() || it.secret_name.is_some());
+        let is_to_follow = has_own_history && follow.is_some();
+        it.suspended || is_to_follow || is_lost && it.recover_from.is_some()
+    }) {
         return;
     }
     if !world.is_doomed(id.0) {

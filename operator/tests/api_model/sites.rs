@@ -7,9 +7,9 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use operator::certificates::{Certificate, Files, seal_site_secret};
 use serde_json::{Value, json};
-use zoo::site::{Admission, Hello, HomeContact, Progress, Reception, Reply, Visit};
+use zoo::site::{Admission, Hello, HomeContact, MemberState, Progress, Reception, Reply, Visit};
 
-use super::ensemble::{Server, value_in};
+use super::ensemble::{Kind, Mode, Server, value_in};
 use super::store::Key;
 use super::world::World;
 
@@ -69,9 +69,10 @@ impl World {
         let visit = |site: Admission| {
             let secret = self.sites.carried.get(&site.name)?;
             let key = Self::certificates_in(secret, "keystore.pem").pop()?;
+            let id = *zoo::site::ids(&text(secret, "ids"))?.start();
             let hello = Hello {
                 learns: false,
-                id: *site.ids.start(),
+                id: Some(id).filter(|it| site.ids.contains(it))?,
                 edition: text(secret, "edition"),
                 progress: progress(true, 0),
             };
@@ -86,11 +87,20 @@ impl World {
 
     /// Gives a site the Secret that its home has made last.
     pub fn bring_secret(&mut self) {
-        let files = secret_of("eu", self.source.edition).into_iter();
+        let (first, last) = self.ids_at_home().into_inner();
+        let ids = format!("{first}-{last}");
+        let files = secret_with_ids("eu", self.source.edition, &ids).into_iter();
         let data = BTreeMap::from_iter(files.map(|(key, it)| (key, BASE64_STANDARD.encode(it))));
         self.store.remove(&site_secret());
         let secret = json!({"metadata": {}, "data": data});
         self.store.create(&site_secret(), secret).unwrap();
+    }
+
+    fn ids_at_home(&self) -> std::ops::RangeInclusive<u8> {
+        match self.source.has_other_ids {
+            true => 61..=68,
+            false => 51..=58,
+        }
     }
 
     /// How home takes the calls of a site's member. `None` for any other server.
@@ -98,15 +108,28 @@ impl World {
         value_in(self.file_at(server)?, "site.dir")?;
         let own = self.store.find(&Key::new("secrets", "ns", "demo-servers"));
         let edition = own.and_then(|it| text(it, "edition").parse::<u32>().ok());
+        let is_admitted = self.ids_at_home().any(|id| u32::from(id) == server.id);
         Some(match edition {
-            _ if !self.source.is_heard() => Reception::Unreachable,
-            None => Reception::Unreachable,
-            Some(it) if it < self.source.revoked_before || !(51..=58).contains(&server.id) => {
-                Reception::Refused
+            _ if !self.source.is_heard() || self.source.unheard == Some(server.id) => {
+                Reception::Unreachable
             }
+            None => Reception::Unreachable,
+            Some(it) if it < self.source.revoked_before || !is_admitted => Reception::Refused,
             Some(it) if it < self.source.edition => Reception::Outdated,
             Some(_) => Reception::Welcome,
         })
+    }
+
+    /// True if this is a site's member with data, which stays ready without its home.
+    pub fn takes_readers(&self, server: &Server) -> bool {
+        let has_data = self
+            .volumes
+            .get(&server.volume)
+            .is_some_and(|it| it.disk.zxid > 0);
+        server.kind == Kind::Standby
+            && server.mode == Mode::Looking
+            && has_data
+            && self.reception(server).is_some()
     }
 
     /// What a site's member says about its home.
@@ -139,11 +162,15 @@ impl World {
 
 /// The content of a Secret that a home has made.
 pub fn secret_of(site: &str, edition: u32) -> Files {
+    secret_with_ids(site, edition, "51-58")
+}
+
+fn secret_with_ids(site: &str, edition: u32, ids: &str) -> Files {
     let key = rcgen::generate_simple_self_signed(["home.example".to_owned()]).unwrap();
     let certificate = key.cert.pem();
     let all = [
         ("site", site),
-        ("ids", "51-58"),
+        ("ids", ids),
         ("settings", "tickTime=1000\nconfinement=all\n"),
         ("address", "home.example:2889"),
         ("serverName", "home.example"),
@@ -155,7 +182,8 @@ pub fn secret_of(site: &str, edition: u32) -> Files {
         ("edition", &edition.to_string()),
     ];
     let mut files = Files::from(all.map(|(key, it)| (key.into(), it.into())));
-    seal_site_secret(&mut files, "the session secret of home");
+    // Each second edition is that of a home that was created anew.
+    seal_site_secret(&mut files, &format!("session secret {}", edition / 2));
     files
 }
 
@@ -180,6 +208,9 @@ fn progress(serves: bool, behind_ms: u64) -> Progress {
         serves,
         lag: 0,
         behind_ms,
-        state: None,
+        state: Some(match serves {
+            true => MemberState::InSync,
+            false => MemberState::CutOff,
+        }),
     }
 }

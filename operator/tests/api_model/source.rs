@@ -13,12 +13,16 @@ pub struct Source {
     pub runs: bool,
     /// True if nothing in this cluster reaches it. Its own clients still do.
     pub is_cut_off: bool,
+    /// A member of a site that does not reach it, though the others do.
+    pub unheard: Option<u32>,
     /// Its last transaction.
     pub zxid: u64,
     /// As a home: the edition of its last Secret for the site, and the first one whose key it
     /// admits.
     pub edition: u32,
     pub revoked_before: u32,
+    /// True if it has begun anew, and gives the site the ids 61 to 68.
+    pub has_other_ids: bool,
 }
 
 impl Source {
@@ -83,6 +87,11 @@ impl World {
             self.violation(
                 "two ensembles serve under one name: the standby is promoted while its source runs",
             );
+        }
+        let servers = self.ensemble.servers.values();
+        let mut volumes = servers.filter_map(|it| self.volumes.get(&it.volume));
+        if volumes.any(|it| it.disk.held > held) {
+            self.violation("the promotion drops a write that a member has");
         }
         if self.approvals.promotion.given == "latest" {
             self.ensemble.acknowledged = held;

@@ -141,11 +141,7 @@ impl Story {
         let before = self.sim.world.lock().spec();
         let mut all = std::iter::repeat_with(|| self.specs.next(&before, &mut self.random));
         let is_kept = |next: &Value, path: &&str| next.pointer(path) == before.pointer(path);
-        // A standby refuses an edit that would replace its members.
-        let is_standby = before["follow"].is_object() && !self.sim.world.lock().says("Promoted");
-        let storage = ["/storage", "/voters/storage", "/observers/storage"];
-        let kept = KEPT.iter().chain(storage.iter().filter(|_| is_standby));
-        let next = all.find(|next| kept.clone().all(|path| is_kept(next, path)));
+        let next = all.find(|next| KEPT.iter().all(|path| is_kept(next, path)));
         self.act(|world| world.edit_spec(|spec| *spec = next.unwrap()));
     }
 

@@ -6,13 +6,17 @@ use serde_json::{Value, json};
 use super::api_model::sites::site_secret;
 use super::api_model::{Key, World};
 use super::losses::delete_claim;
+use super::model::run;
+use super::moves::request;
 use super::scenarios::{
-    Scenario, Then, converge, delete, delete_pod, observers, scenario, then, voters,
+    Scenario, Then, converge, delete, delete_ensemble, delete_pod, forget_ensemble, observers,
+    scenario, then, voters,
 };
+use super::setup::ensemble;
 use super::standby::{promote, stop_source};
 
 pub fn all() -> Vec<Scenario> {
-    vec![home(), site(), promoted()]
+    vec![home(), more_members(), site(), second_life(), promoted()]
 }
 
 fn home() -> Scenario {
@@ -57,7 +61,89 @@ fn home() -> Scenario {
     scenario("a home changes its CA, and removes its site", start, phases)
 }
 
-fn following(allows_promotion: bool) -> Value {
+fn more_members() -> Scenario {
+    let start = json!({"sites": [{"name": "eu"}, {"name": "us"}]});
+    fn site(world: &World) -> Value {
+        world.ensemble_object().unwrap()["status"]["sites"][0].clone()
+    }
+    let phases = vec![
+        then("the sites call", |_| {}, Then::Pass(20)),
+        then(
+            "the first needs other ids",
+            |world| {
+                assert_eq!(site(world)["ids"], "108-127");
+                world.sites.are_served_by_hand = true;
+                world.edit_spec(|spec| {
+                    spec["sites"][0]["maxMembers"] = json!(50);
+                    spec["sites"][1]["maxMembers"] = json!(20);
+                });
+            },
+            Then::Say("it still works"),
+        ),
+        converge("it gets the Secret", |world| assert!(world.carry_secrets())),
+        then(
+            "it is to have few",
+            |world| world.edit_spec(|spec| spec["sites"][0]["maxMembers"] = json!(2)),
+            Then::Say("formerIds"),
+        ),
+        then("it goes on as it is", |_| {}, Then::Say("it still works")),
+        converge("it gets that one", |world| assert!(world.carry_secrets())),
+        then("its old ids are free", |_| {}, Then::Pass(10)),
+        converge("that was all", |world| {
+            assert_eq!(site(world)["ids"], "108-109");
+            assert!(site(world)["formerIds"].is_null());
+        }),
+    ];
+    scenario("a site's maxMembers goes up and down", start, phases)
+}
+
+fn second_life() -> Scenario {
+    fn pod(world: &World) -> Value {
+        Value::clone(&world.store.get(&World::pod_key(52)).unwrap())
+    }
+    let phases = vec![
+        then("deleted", delete_ensemble, Then::Pass(6)),
+        converge("applied again on its volumes", |world| {
+            world.create_ensemble(following(false))
+        }),
+        then(
+            "one member is cut off",
+            |world| world.source.unheard = Some(51),
+            Then::Say("some of its members are cut off"),
+        ),
+        then("the Services follow", |_| {}, Then::Pass(6)),
+        converge("its link is back", |world| {
+            assert_eq!(world.behind("demo-observers"), ["demo-52"]);
+            world.source.unheard = None;
+        }),
+        then(
+            "follow is lost, and home is created anew",
+            |world| {
+                world.store.edit(&World::pod_key(52), |it| {
+                    it["metadata"]["annotations"]["secret"] = json!("old")
+                });
+                world.edit_spec(|spec| spec["follow"] = Value::Null);
+                (world.source.edition, world.source.revoked_before) = (2, 2);
+            },
+            Then::Say("copy the Secret from-home"),
+        ),
+        then("it arrives", World::bring_secret, Then::Say("keeps up")),
+        converge("follow is back", |world| {
+            world.edit_spec(|spec| *spec = following(false))
+        }),
+        converge("a member is replaced", |world| {
+            let is_restarted = pod(world)["metadata"]["annotations"]["secret"].is_null();
+            assert!(is_restarted, "it has the old session secret");
+            request(world, 51);
+        }),
+        converge("its volume is gone", |world| {
+            assert!(world.store.find(&World::claim_key(51)).is_none())
+        }),
+    ];
+    scenario("a site has a second life", following(false), phases)
+}
+
+pub fn following(allows_promotion: bool) -> Value {
     let follow = json!({"secretName": "from-home", "allowPromotion": allows_promotion});
     json!({"observers": {"replicas": 2}, "follow": follow})
 }
@@ -93,6 +179,16 @@ fn site() -> Scenario {
             Then::Say("SiteNoContact"),
         ),
         converge("the link is back", |world| world.source.is_cut_off = false),
+        then(
+            "it is scaled to 0",
+            |world| observers(world, 0),
+            Then::Say("no member is meant to run"),
+        ),
+        then("it rests", |_| {}, Then::Pass(20)),
+        converge("and back", |world| {
+            assert!(world.ensemble.servers.is_empty() && !world.says("Bootstrapping"));
+            observers(world, 1);
+        }),
     ];
     scenario(
         "a site is changed, revoked and cut off",
@@ -103,11 +199,89 @@ fn site() -> Scenario {
 
 fn promoted() -> Scenario {
     let phases = vec![
-        then("home stops", stop_source, Then::Say("SourceDown")),
+        then(
+            "only the observers get home's last writes",
+            |world| {
+                (51..=53).for_each(|id| delete_pod(world, id));
+                (0..5).for_each(|_| world.tick());
+                stop_source(world);
+            },
+            Then::Pass(30),
+        ),
         converge("promoted", promote),
         converge("follow is removed", |world| {
             world.edit_spec(|spec| spec["follow"] = Value::Null)
         }),
     ];
     scenario("a site is promoted", following(true), phases)
+}
+
+/// The model has one history at a time, so this is no scenario: it ends before the site follows.
+#[test]
+fn a_former_home_on_its_volumes_does_not_lead() {
+    let mut careless = following(false);
+    careless["follow"]["allowPromotion"] = json!(true);
+    careless["follow"]["promoteAt"] = json!("latest");
+    careless["updatePolicy"]["pause"] = json!(true);
+    let plain = following(false);
+    for (is_created_anew, manifest) in [(false, &plain), (true, &plain), (false, &careless)] {
+        run(async {
+            let mut sim = ensemble(json!({})).await;
+            {
+                let mut world = sim.world.lock();
+                world.ensemble.load = false;
+                world.bring_secret();
+                match is_created_anew {
+                    true => {
+                        delete_ensemble(&mut world);
+                        (0..6).for_each(|_| world.tick());
+                        world.create_ensemble(manifest.clone());
+                    }
+                    false => world.edit_spec(|spec| *spec = manifest.clone()),
+                }
+            }
+            sim.until_said("delete pvc -l").await.unwrap();
+            for _ in 0..20 {
+                sim.step().await.unwrap();
+            }
+            {
+                let mut world = sim.world.lock();
+                assert!(world.ensemble.servers.is_empty() && world.says("\"health\":\"Down\""));
+                world.edit_spec(|spec| *spec = plain.clone());
+                (1..=3).for_each(|id| delete_claim(&mut world, id));
+                forget_ensemble(&mut world);
+                world.install_source();
+            }
+            sim.converge().await.unwrap();
+            assert!(sim.world.lock().says("keeps up"));
+        });
+    }
+}
+
+#[test]
+fn a_site_that_can_be_promoted_keeps_its_data_when_home_begins_anew_with_other_ids() {
+    run(async {
+        let mut sim = ensemble(following(true)).await;
+        {
+            let source = &mut sim.world.lock().source;
+            (source.edition, source.has_other_ids) = (1, true);
+        }
+        sim.until_said("home refuses it").await.unwrap();
+        for _ in 0..10 {
+            sim.step().await.unwrap();
+        }
+        sim.world.lock().bring_secret();
+        sim.until_said("to keep the site's data").await.unwrap();
+        for _ in 0..30 {
+            sim.step().await.unwrap();
+        }
+        {
+            let mut world = sim.world.lock();
+            assert!(world.store.find(&World::claim_key(61)).is_none());
+            assert_eq!(world.ensemble.servers.len(), 5);
+            world.edit_spec(|spec| *spec = following(false));
+        }
+        sim.converge().await.unwrap();
+        assert!(sim.world.lock().says("keeps up"));
+    });
 }

@@ -105,15 +105,16 @@ fn a_standby_is_scaled_and_restarted_without_a_reconfiguration() {
         FOLLOW,
         &to,
         expect![[r#"
-        set up a new ensemble: member 51 as voter, member 54 as observer
-        stop member 52
-        delete the data of member 52
-        stop member 53
-        delete the data of member 53
-        start member 54
-        restart member 51
-        start member 51
-    "#]],
+            list member 51 as voter
+            stop members 53 and 52
+            delete the data of member 53
+            delete the data of member 52
+            create member 52 as an observer
+            list member 51 as voter, member 52 as observer
+            start member 52
+            restart member 51
+            start member 51
+        "#]],
     );
 }
 
@@ -192,12 +193,26 @@ fn without_the_source_a_smaller_standby_keeps_its_best_copy_and_deletes_none() {
 }
 
 #[test]
-fn adding_or_removing_the_field_changes_nothing() {
-    assert_eq!(
-        outcome(&mut at_rest(&cluster("")), FOLLOW, &[leader(9)]),
-        "HasOwnHistory"
-    );
+fn adding_the_field_stops_an_ensemble_and_removing_it_changes_nothing() {
+    let stop = outcome(&mut at_rest(&cluster("")), FOLLOW, &[leader(9)]);
+    assert!(stop.starts_with("stop members 1"), "{stop}");
     assert_eq!(outcome(&mut cut_off([9; 3]), "", &[]), "NotPromoted");
+}
+
+#[test]
+fn a_promotion_lets_an_ensemble_lead_until_its_manifest_names_a_source_anew() {
+    let stops = |specs: &[&str], is_adopted: bool| {
+        let mut world = at_rest(&cluster(""));
+        world.claims_of = is_adopted.then(|| "uid".into());
+        world.set_follow(cluster(specs[0]).follow.as_ref(), None, &["0x9"]);
+        let mut steps = specs.iter().map(|it| pass(&mut world, it, &[]).plan.next);
+        steps.any(|it| it.is_some_and(|step| step.starts_with("stop")))
+    };
+    assert!(!stops(&[&promote_at("0x9"), ""], true));
+    let site = "follow: {secretName: it, allowPromotion: true}";
+    assert!(!stops(&[FOLLOW], true) && !stops(&[site], false));
+    assert!(stops(&[site], true));
+    assert!(stops(&["", FOLLOW], false));
 }
 
 #[test]

@@ -123,8 +123,8 @@ impl Order {
         }
         self.check_awake()?;
         ensure!(
-            !self.status.is_standby() && spec.take_over.as_ref().is_none_or(|it| it.finish),
-            "members cannot be replaced in a standby or during a take-over; promote or finish {} first",
+            spec.take_over.as_ref().is_none_or(|it| it.finish),
+            "members cannot be replaced during a take-over; finish that of {} first",
             self.name
         );
         if matches!(self.place, Place::Folder(_)) {
@@ -240,6 +240,12 @@ impl Order {
         output::note(
             "Writes that this copy lacks are lost. All sessions end. Make sure that the machines of lost members are off.",
         );
+        for site in &status.sites {
+            output::warn(format!(
+                "site {} may have later writes than this copy, and would then not follow it. To keep those, promote the site instead",
+                site.name
+            ));
+        }
         self.output
             .ask("Type the ensemble's name to go on:", &[name])?;
         self.give(Change::Recover(from)).await

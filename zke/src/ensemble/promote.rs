@@ -50,6 +50,11 @@ impl Guard<'_> {
             let record = self.wait_for(0).await?;
             let (loss, zxid) = (record.loss(), record.zxid.unwrap_or_default());
             output::note(format!("{name} in {title} will go on from {zxid}: {loss}."));
+            for id in silent(self.status) {
+                output::note(format!(
+                    "Member {id} does not answer. If it has newer writes, they are lost unless it returns first."
+                ));
+            }
             output::note(
                 "Make sure that the source's machines are off, and not just out of reach.",
             );
@@ -179,3 +184,32 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const ANSWER_MAX: usize = 64 * 1024;
 /// Members give up a silent leader after `syncLimit`, which is 10 s by default.
 const SETTLES_WITHIN: Duration = Duration::from_secs(20);
+
+/// The members whose data a promotion cannot consider. One without a source says `electing`.
+fn silent(status: &ZooKeeperEnsembleStatus) -> impl Iterator<Item = u32> {
+    let members = status.members.iter();
+    let silent = members.filter(|it| !matches!(it.state.as_str(), "observer" | "electing"));
+    silent.map(|it| it.id)
+}
+
+#[cfg(test)]
+mod tests {
+    use operator_model::crd::status::MemberStatus;
+
+    use super::*;
+
+    #[test]
+    fn only_members_that_do_not_answer_are_named_before_a_promotion() {
+        let member = |(id, state): (u32, &str)| MemberStatus {
+            id,
+            state: state.into(),
+            ..MemberStatus::default()
+        };
+        let states = [(1, "electing"), (2, "unreachable"), (3, "observer")];
+        let status = ZooKeeperEnsembleStatus {
+            members: states.map(member).into(),
+            ..ZooKeeperEnsembleStatus::default()
+        };
+        assert_eq!(Vec::from_iter(silent(&status)), [2]);
+    }
+}

@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt;
 use operator_model::crd::recovery::CopyStatus;
-use operator_model::crd::sites::SiteStatus;
+use operator_model::crd::sites::{SiteState, SiteStatus};
 use operator_model::crd::status::{Health, NOT_OBSERVED};
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use serde_json::json;
@@ -131,12 +131,17 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
 }
 
 fn site_words(site: &SiteStatus) -> String {
-    format!(
+    let words = format!(
         "{}: {}, {} serving",
         site.name,
         site.figures(),
         site.members
-    )
+    );
+    match site.state {
+        // It is no trouble, so no condition has its message.
+        SiteState::Waiting => format!("{words}; {}", site.message),
+        _ => words,
+    }
 }
 
 fn backup_words(status: &ZooKeeperEnsembleStatus) -> String {
@@ -263,6 +268,11 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
     };
     let advice = status.advice.iter().filter(|it| it.needs_action());
     let advice = Vec::from_iter(advice.map(ToString::to_string).filter(is_new));
+    let waiting = status
+        .sites
+        .iter()
+        .filter(|it| it.state == SiteState::Waiting);
+    let sites = Vec::from_iter(waiting.map(site_words));
     let parts = [
         ("plan", std::slice::from_ref(&plan.summary)),
         ("underway", operation.as_slice()),
@@ -270,6 +280,7 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
         ("held by", &plan.blocked_by),
         ("last error", plan.last_error.as_slice()),
         ("advice", &advice),
+        ("site", &sites),
         ("then", &plan.upcoming),
         ("rebalance", rebalance.as_slice()),
     ];

@@ -25,8 +25,8 @@ fn a_voters_id_a_wish_to_vote_and_a_revoked_secret_change_nothing() -> Result<()
         voter.wait_log("home refuses this server")?;
         ensure!(!voter.serves());
 
-        Impostor::start(pair, 250, "participant")?.wait_log("standby")?;
-        let wisher = Impostor::start(pair, 250, "observer")?;
+        Impostor::start(pair, 120, "participant")?.wait_log("standby")?;
+        let wisher = Impostor::start(pair, 120, "observer")?;
         wait_for("it to observe", MAX_WAIT, || {
             Ok(wisher.serves().then_some(()))
         })?;
@@ -55,7 +55,7 @@ fn a_voters_id_a_wish_to_vote_and_a_revoked_secret_change_nothing() -> Result<()
 fn a_request_above_homes_limit_is_refused_whatever_the_site_allows() -> Result<()> {
     with_pair("a site with a higher limit", observers(1), |pair| {
         let epoch = pair.home.status()?["epoch"].take();
-        let lax = Impostor::start(pair, 250, "observer")?;
+        let lax = Impostor::start(pair, 120, "observer")?;
         let set = |bytes| {
             let connect = || Ok(Client::connect(loopback(lax.port), MAX_WAIT).ok());
             let mut client = wait_for("a session", MAX_WAIT, connect)?;

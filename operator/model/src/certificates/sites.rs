@@ -106,7 +106,7 @@ impl Store {
         let admission = |site: &SiteSpec| {
             let fingerprint = &self.ca.sites.of(site)?.credential.certificate.fingerprint;
             let ids = cluster.site_ids.get(&site.name)?;
-            let address = observed.sites.address_of(site);
+            let address = observed.sites.address_of_edition(site);
             let content = (
                 fingerprint,
                 ids,
@@ -121,7 +121,16 @@ impl Store {
                 edition: hash_of(&content),
             })
         };
-        cluster.sites.iter().filter_map(admission).collect()
+        let with_former = |site: Admission| {
+            let former = cluster.former_ids_of(&site.name).cloned();
+            let all = [site.ids.clone()].into_iter().chain(former);
+            Vec::from_iter(all.map(|ids| Admission {
+                ids,
+                ..site.clone()
+            }))
+        };
+        let current = cluster.sites.iter().filter_map(admission);
+        current.flat_map(with_former).collect()
     }
 
     /// The content of a site's Secret, but for [its seal](seal_site_secret). `None` until home has
@@ -198,6 +207,7 @@ pub fn read_site_secret(
         address: checked(files::ADDRESS, |it| zoo::site::addresses(it).is_some())?,
         ids: checked(IDS, |it| zoo::site::ids(it).is_some())?,
         edition: line(files::EDITION)?,
+        session_hash: Some(hash_of(&line(SESSION_SECRET)?)),
         // Some tools drop a key that is empty.
         settings: shared_settings(&line(SETTINGS).unwrap_or_default()),
     };

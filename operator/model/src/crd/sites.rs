@@ -64,12 +64,16 @@ pub struct SiteStatus {
     pub complete_until: Option<Time>,
     /// The name of its Secret.
     pub secret_name: String,
-    /// The address that it calls.
+    /// The address that it calls. Its Secret may have a longer or a shorter list by now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// The server ids that are reserved for it: `235-254`.
+    /// The server ids that are reserved for it: `108-127`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ids: Option<String>,
+    /// The ids that it has had before `maxMembers` changed. They are admitted until no member uses
+    /// them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub former_ids: Vec<String>,
     /// The edition of the Secret that its members last had.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edition: Option<String>,
@@ -83,7 +87,7 @@ pub type SiteIds = BTreeMap<String, RangeInclusive<u8>>;
 pub enum SiteState {
     /// Its members serve, and keep up.
     InSync,
-    /// They serve old data.
+    /// Some or all of them serve old data.
     Behind,
     /// They are in contact with home, but none serves.
     NotFollowing,
@@ -109,6 +113,9 @@ pub struct Home {
     pub ids: String,
     /// The edition of the Secret.
     pub edition: String,
+    /// A hash of home's session secret. Members restart when it changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub session_hash: Option<String>,
     /// Home's settings of `zoo.cfg` that all servers must share. After a promotion, they count
     /// unless the spec has others.
     pub settings: BTreeMap<String, String>,

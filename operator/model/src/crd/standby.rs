@@ -53,10 +53,17 @@ pub struct FollowStatus {
     pub state: FollowState,
     /// The source's voters. They stay in force if `spec.follow` is removed.
     pub servers: BTreeMap<String, String>,
+    /// On a site: the name of its Secret. It stays in force, too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret_name: Option<String>,
+    /// True if `spec.follow` was removed after the promotion. If that is set again, the members
+    /// stop.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub detached: bool,
     /// On a site: what its Secret has said.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub home: Option<Home>,
-    /// The last transaction of the source that a future voter has on disk.
+    /// The last transaction of the source that a member has on disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zxid: Option<String>,
     /// The last transaction that the source was seen to have.

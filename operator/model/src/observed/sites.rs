@@ -30,6 +30,17 @@ impl Sites {
             .or_else(recorded)
     }
 
+    /// The address that counts for the edition of a site's Secret. Some load balancers list each
+    /// node, and a site works for as long as one of its addresses is still listed.
+    pub(crate) fn address_of_edition(&self, site: &SiteSpec) -> Option<String> {
+        let listed = self.address_of(site)?;
+        let is_listed = |one: &str| listed.split(',').any(|it| it.trim() == one.trim());
+        let recorded = self.record(&site.name).and_then(|it| it.address.clone());
+        recorded
+            .filter(|it| it.split(',').any(is_listed))
+            .or(Some(listed))
+    }
+
     pub(crate) fn record(&self, name: &str) -> Option<&SiteStatus> {
         self.records.iter().find(|it| it.name == name)
     }

@@ -2,10 +2,11 @@
 //! one.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use super::{LAG_MAX, Observed, State};
-use crate::crd::standby::{FollowStatus, source};
-use crate::membership::{Membership, Role, Server, ServerId};
+use crate::crd::standby::{FollowSpec, FollowStatus, first_id, source};
+use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
 
 /// An ensemble that follows another one, or once did.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -28,6 +29,13 @@ pub struct Position {
 }
 
 impl Follow {
+    pub(crate) fn of(record: FollowStatus) -> Self {
+        Self {
+            record,
+            ..Self::default()
+        }
+    }
+
     /// The text by which a member's volume remembers this state.
     pub fn mark(&self) -> &str {
         self.promoted_at().unwrap_or(FOLLOWING)
@@ -45,6 +53,30 @@ impl Observed {
     /// The state of a standby; `None` after its promotion, and for any other ensemble.
     pub fn standby(&self) -> Option<&Follow> {
         self.follow.as_ref().filter(|it| it.record.is_standby())
+    }
+
+    /// True if the manifest says to follow, but this is no standby. A promotion excuses that,
+    /// unless the manifest names a source anew.
+    pub(crate) fn must_not_lead(&self, spec: Option<&FollowSpec>) -> bool {
+        // A former home may get the manifest of its promoted site, and was not promoted itself.
+        let may_be_promoted = |it: &FollowSpec| self.follow.is_some() || it.secret_name.is_none();
+        let Some(spec) = spec.filter(|it| it.promote_at.is_none() || !may_be_promoted(it)) else {
+            return false;
+        };
+        self.follow.as_ref().is_none_or(|Follow { record, .. }| {
+            let is_other = record.secret_name.is_some() && record.secret_name != spec.secret_name;
+            !record.is_standby() && (record.detached || is_other)
+        })
+    }
+
+    /// The server ids that new members may have. Home refuses a site's member with any other.
+    pub(crate) fn ids_for_members(&self, spec: Option<&FollowSpec>) -> RangeInclusive<u32> {
+        let of_site = self.home().and_then(|it| zoo::site::ids(&it.ids));
+        match (of_site, self.standby()) {
+            (Some(ids), _) => u32::from(*ids.start())..=u32::from(*ids.end()),
+            (None, Some(it)) => first_id(spec, &source(&it.record.servers))..=SERVER_ID_MAX,
+            (None, None) => 1..=SERVER_ID_MAX,
+        }
     }
 
     /// The committed membership, or the one that a standby would start with.
@@ -98,6 +130,13 @@ impl Observed {
             .filter_map(|id| self.position(id))
     }
 
+    /// The newest transaction that any member has, and that member. Among equals it is a voter.
+    pub(crate) fn best_copy(&self) -> Option<(u64, ServerId)> {
+        let ids = self.members.keys().filter(|id| self.keeps_data(**id));
+        let copies = ids.filter_map(|id| Some((self.position(*id)?, *id)));
+        copies.max_by_key(|(zxid, id)| (*zxid, self.votes(*id)))
+    }
+
     /// The last transaction of a standby's member, if it has a complete history.
     pub(crate) fn position(&self, id: ServerId) -> Option<u64> {
         let position = self.members.get(&id)?.answer.as_ref()?.standby?;
@@ -129,6 +168,7 @@ pub fn is_standby_file(zoo_cfg: &str) -> bool {
     mark_in(zoo_cfg) == Some(FOLLOWING)
 }
 
-pub(crate) const FOLLOWING: &str = "following";
+/// The [mark](Follow::mark) of a standby that is not promoted.
+pub const FOLLOWING: &str = "following";
 const STANDBY: (&str, &str) = ("standby", "true");
 const PROMOTE_AT: &str = "standby.promoteAt";

@@ -19,6 +19,13 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
             why: Unsafe::CanaryFailed(id, container),
             ..
         } => canary_failed(*id, container),
+        // The advice for members leaves out those that are retired.
+        Reason::Stopping(ids) => {
+            let retired = |id: &ServerId| observed.members.get(id).filter(|it| it.retired);
+            return ids
+                .iter()
+                .find_map(|id| Some(retired(id)?.advice.clone()?.of(*id)));
+        }
         Reason::NoFreeId => offer(Cause::NoFreeId, Remedy::DeleteRetained),
         Reason::Unrecoverable { id, blocker, .. } => {
             let remedy = match blocker {
@@ -55,7 +62,6 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
         Reason::NoLeader(_)
         | Reason::CatchUp(_)
         | Reason::Settle(_)
-        | Reason::Stopping(_)
         | Reason::Failed(_)
         | Reason::Starting(_)
         | Reason::Resizing(_)

@@ -68,6 +68,9 @@ impl Cause {
                 Some(Self::LeaderRequest)
             }
             Step::MoveLeader { .. } => Some(Self::LeaderZone),
+            Step::Stop { .. } if observed.must_not_lead(cluster.follow.as_ref()) => {
+                Some(Self::Edit(vec!["follow"]))
+            }
             Step::Stop { .. } if suspension::suspends(cluster, observed) => Some(Self::Suspension),
             // Of those that leave together, the others only go along with the outgoing one.
             Step::Stop { ids } | Step::Withdraw { ids } | Step::Remove { ids, .. } => {
@@ -95,6 +98,7 @@ impl Cause {
             Step::Create { role, .. } => of_successor(cluster, observed, *role),
             Step::Seat(_) => Some(Self::TakeOver),
             Step::Bootstrap { .. }
+            | Step::Enlist { .. }
             | Step::Start { .. }
             | Step::Return { .. }
             | Step::Join { .. }
@@ -242,7 +246,7 @@ fn of_departure(cluster: &Cluster, observed: &Observed, id: ServerId) -> Cause {
         (Mode::Recovering, _) => Cause::Recovery,
         _ if observed.recovery.is_former(id) => Cause::Recovery,
         _ if member.waits_for_wrong_volume => Cause::WrongVolume,
-        (Mode::Normal, Some(why)) => Cause::Replacement(id, why),
+        (Mode::Normal | Mode::Standby, Some(why)) => Cause::Replacement(id, why),
         _ if member.replaced || member.unrecoverable.is_some() => Cause::DataLost,
         _ if member.restored => Cause::RestoredCopy,
         _ if is_listed && room::gives_way(observed, id) => Cause::RoomForVoter,

@@ -1,7 +1,7 @@
 //! Takes members out of the Services that cannot leave by themselves.
 //!
 //! One kind has fallen silent, as when its node loses power. Kubernetes needs most of a minute to
-//! notice that.
+//! notice that. Or it is a site's, and stays ready with old data in case no other has any newer.
 //!
 //! The other is a server that would stop at once, as releases before 0.3.0 do:
 //!
@@ -13,6 +13,8 @@
 //! would wait there for a whole session timeout. So they are not made to move while a cache may
 //! have such an address.
 
+use zoo::site::MemberState;
+
 use super::{Plan, Reason, Step, next, safety};
 use crate::membership::ServerId;
 use crate::observed::{Instance, Member, Observed, Withdrawal};
@@ -20,9 +22,15 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
 /// The members that must get no new clients. A silent one may serve all the same, so it is among
-/// them only while the others are known to be a quorum.
+/// them only while the others are known to be a quorum. So is a site's member with old data, while
+/// another one is in sync.
 pub fn out_of_services(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Vec<ServerId> {
-    let is_spare = !cluster.paused && safety::confirmed(observed).is_ok();
+    let is_spare = !cluster.paused
+        && safety::confirmed(observed).is_ok()
+        && observed.members.keys().any(|id| observed.healthy(*id));
+    let state = |it: &Member| it.answer.as_ref()?.home?.progress.state;
+    let is_in_sync = |it: &Member| is_in_services(it) && state(it) == Some(MemberState::InSync);
+    let has_better = observed.members.values().any(is_in_sync);
     let ends = |id| {
         next(cluster, desired, observed)
             .next
@@ -31,6 +39,7 @@ pub fn out_of_services(cluster: &Cluster, desired: &Desired, observed: &Observed
     let out = observed.members.iter().filter(|(id, it)| {
         let is_withdrawn = it.pod.withdrawal != Withdrawal::None;
         is_spare && is_in_services(it) && it.answer.is_none()
+            || has_better && is_in_services(it) && state(it).is_some_and(MemberState::is_stale)
             || is_withdrawn && (it.instance == Instance::Stopping || ends(*id))
     });
     out.map(|(id, _)| *id).collect()

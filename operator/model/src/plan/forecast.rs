@@ -81,7 +81,9 @@ fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, st
 /// Applies what a step changes by itself when it succeeds.
 fn after(world: &mut Observed, desired: &Desired, step: &Step) {
     match step {
-        Step::Bootstrap { voters, observers } => bootstrap(world, voters, observers),
+        Step::Bootstrap { voters, observers } | Step::Enlist { voters, observers } => {
+            bootstrap(world, voters, observers)
+        }
         Step::Start { ids } => change(world, ids, |member| {
             member.instance = Instance::Running;
             let template = desired.template(member.role);

@@ -8,31 +8,34 @@
 
 use std::cmp::Reverse;
 
-use super::{Reason, Step, Verdict, backup, repair, rollout};
+use super::{Reason, SiteWait, Step, Verdict, backup, repair, rollout};
 use crate::crd::spec::Retention;
-use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
+use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::{Instance, Member, Observed, PodFacts, State, TroubleKind};
 use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
 pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let Some(committed) = &observed.committed else {
+    let Some(committed) = observed.in_force() else {
         return Verdict::Pass;
     };
-    let rules = [
-        rename,
-        leave,
-        set_copies_aside,
-        forget,
-        // Surplus members leave first: a future voter may be waiting for their room in the cluster.
-        shrink_voters,
-        shrink_observers,
-        promote,
-        join_single,
-        join,
-        create,
-    ];
+    let rules: &[Rule] = match observed.standby() {
+        Some(_) => &[enlist, leave, set_copies_aside, create],
+        None => &[
+            rename,
+            leave,
+            set_copies_aside,
+            forget,
+            // Surplus members leave first: a future voter may be waiting for their room.
+            shrink_voters,
+            shrink_observers,
+            promote,
+            join_single,
+            join,
+            create,
+        ],
+    };
     let target = Target { cluster, desired };
     let mut left_over = None;
     for rule in rules {
@@ -48,14 +51,35 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     }
     match left_over {
         Some(reason) => Verdict::Wait(reason),
+        None if observed.standby().is_some() => Verdict::Pass,
         None => super::advertise::rule(cluster, observed, committed),
     }
 }
+
+type Rule = fn(&Target<'_>, &Observed, &Membership) -> Verdict;
 
 /// The target: the manifest and the templates.
 struct Target<'a> {
     cluster: &'a Cluster,
     desired: &'a Desired,
+}
+
+/// Does for a standby what all reconfigurations do for others: lists the members that are to stay.
+fn enlist(
+    Target { cluster, .. }: &Target<'_>,
+    observed: &Observed,
+    listed: &Membership,
+) -> Verdict {
+    let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
+        let surplus = surplus(cluster, observed, listed, role);
+        let stays = |id: &ServerId| !surplus.contains(id) && !observed.is_copy_of_voter(*id);
+        Vec::from_iter(members(observed, listed, role).filter(stays))
+    });
+    let is_listed = |role, ids: &[ServerId]| listed.with_role(role).eq(ids.iter().copied());
+    match is_listed(Role::Voter, &voters) && is_listed(Role::Observer, &observers) {
+        true => Verdict::Pass,
+        false => Verdict::Do(Step::Enlist { voters, observers }),
+    }
 }
 
 /// Corrects the host name of a lone voter, for example after the cluster's domain was wrong. It can
@@ -374,8 +398,8 @@ fn create(
         let present = members(observed, committed, role).count();
         let count = match (cluster.role(role).replicas.saturating_sub(present), role) {
             (0, _) => continue,
-            (_, Role::Voter) => 1,
-            (missing, Role::Observer) => missing,
+            (_, Role::Voter) if observed.standby().is_none() => 1,
+            (missing, _) => missing,
         };
         let ids: Vec<ServerId> = kept(cluster, observed, role).take(count).collect();
         if !ids.is_empty() {
@@ -390,10 +414,12 @@ fn create(
                 || cluster.reserves(id)
                 || observed.recovery.is_former(id)
         };
-        let free = (1..=SERVER_ID_MAX).map(ServerId).filter(|id| !taken(*id));
-        let ids = observed.choose_ids(role, free, count);
+        let free = observed
+            .ids_for_members(cluster.follow.as_ref())
+            .map(ServerId);
+        let ids = observed.choose_ids(role, free.filter(|id| !taken(*id)), count);
         if ids.is_empty() {
-            return Verdict::Wait(Reason::NoFreeId);
+            return Verdict::Wait(no_free_id(cluster, observed));
         }
         let step = Step::Create { ids, role };
         return match safety::may_grow(observed) {
@@ -405,6 +431,16 @@ fn create(
         };
     }
     Verdict::Pass
+}
+
+/// Retained data takes up the ids, or else a site's home allows no more.
+fn no_free_id(cluster: &Cluster, observed: &Observed) -> Reason {
+    let ids = observed.ids_for_members(cluster.follow.as_ref());
+    let mut members = observed.members.iter();
+    match observed.home().is_none() || members.any(|(id, it)| it.retired && ids.contains(&id.0)) {
+        true => Reason::NoFreeId,
+        false => Reason::Site(SiteWait::TooFewIds(ids.count())),
+    }
 }
 
 /// A replaced voter whose pod is about to end. Until then the scheduler counts it, and may put a
@@ -505,6 +541,8 @@ fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<Server
             stays,
             !observed.is_outgoing(*id),
             observed.healthy(*id),
+            // Without its source, a standby keeps the best copies.
+            observed.position(*id).filter(|_| !observed.healthy(*id)),
             has_node,
             // A successor takes the place of the voter in its zone, even if that leads.
             observed.is_outgoing(*id).then_some(Reverse(in_zone)),

@@ -99,6 +99,13 @@ pub enum Step {
         /// The observers.
         observers: Vec<ServerId>,
     },
+    /// Record the membership of a standby, which has no leader to reconfigure.
+    Enlist {
+        /// The future voters.
+        voters: Vec<ServerId>,
+        /// The observers.
+        observers: Vec<ServerId>,
+    },
     /// Start members that are down, each with a newly rendered configuration.
     Start {
         /// The members to start.
@@ -325,7 +332,13 @@ impl Plan {
 impl Reason {
     /// True if later rules go on. It may last for days, and makes none of their steps unsafe.
     fn lets_others_pass(&self) -> bool {
-        matches!(self, Self::Deleting(_) | Self::Backup(_))
+        matches!(
+            self,
+            Self::Deleting(_)
+                | Self::Backup(_)
+                | Self::NoFreeId
+                | Self::Site(SiteWait::TooFewIds(_))
+        )
     }
 }
 
@@ -387,6 +400,8 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     let mut plan = Plan::default();
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
     let mut left_over = None;
+    // A pause must not let a second history grow.
+    let is_paused = cluster.paused && !observed.must_not_lead(cluster.follow.as_ref());
     for rule in Mode::of(cluster, observed).rules() {
         match rule(cluster, desired, observed) {
             Verdict::Pass => {}
@@ -395,7 +410,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
                 plan.waiting = Some(Reason::Unsafe { step, why });
                 break;
             }
-            Verdict::Do(step) if cluster.paused => {
+            Verdict::Do(step) if is_paused => {
                 plan.waiting = Some(Reason::Paused(step.to_string()));
                 break;
             }
@@ -439,8 +454,12 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
 /// ever had a leader is never bootstrapped again.
 fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let Some(initial) = &observed.initial else {
-        return Verdict::Do(first_members(cluster));
+        return Verdict::Do(first_members(cluster, observed));
     };
+    // Its members do not wait for each other, so missing ones are created like any others.
+    if observed.standby().is_some() {
+        return Verdict::Pass;
+    }
     let was_led = observed.was_led();
     if was_led && observed.members.is_empty() && cluster.backup.is_none() {
         return Verdict::Wait(Reason::AllLost);
@@ -470,7 +489,7 @@ fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> Verdict {
     let members = &observed.members;
     if members.is_empty() {
-        return Verdict::Do(first_members(cluster));
+        return Verdict::Do(first_members(cluster, observed));
     }
     let unprovisioned = |id: &ServerId| members.get(id).is_some_and(|member| member.unprovisioned);
     let is_new = |member: &Member| member.instance == Instance::New;
@@ -496,8 +515,11 @@ fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> V
     Verdict::Do(Step::retire(id, data))
 }
 
-fn first_members(cluster: &Cluster) -> Step {
-    let mut ids = (1..).map(ServerId).filter(|id| !cluster.reserves(*id));
+fn first_members(cluster: &Cluster, observed: &Observed) -> Step {
+    let ids = observed
+        .ids_for_members(cluster.follow.as_ref())
+        .map(ServerId);
+    let mut ids = ids.filter(|id| !cluster.reserves(*id));
     Step::Bootstrap {
         voters: ids.by_ref().take(cluster.voters.replicas).collect(),
         observers: ids.take(cluster.observers.replicas).collect(),
@@ -508,19 +530,17 @@ fn first_members(cluster: &Cluster) -> Step {
 /// membership. One that has run before is started even if no membership is known, because that is
 /// what restores the quorum.
 fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let known = |membership: &Option<Membership>, id| {
-        membership
-            .as_ref()
-            .is_some_and(|it| it.servers.contains_key(&id))
+    let lists = |membership: Option<&Membership>, id| {
+        membership.is_some_and(|it| it.servers.contains_key(&id))
     };
-    let belongs = |id: ServerId| known(&observed.committed, id);
-    let founds = |id: ServerId| observed.committed.is_none() && known(&observed.initial, id);
+    let belongs = |id: ServerId| lists(observed.in_force(), id);
+    let founds = |id| observed.committed.is_none() && lists(observed.initial.as_ref(), id);
     // A single voter that has proposed to promote others needs them, whatever the manifest says by
     // now.
     let leader = observed.leader().and_then(|id| observed.members.get(&id));
     let answer = leader.and_then(|leader| leader.answer.as_ref());
     let proposes = answer.is_some_and(|answer| answer.config_version.is_none());
-    let left = |id: ServerId| observed.committed.is_some() && !belongs(id) && !proposes;
+    let left = |id: ServerId| observed.in_force().is_some() && !belongs(id) && !proposes;
     let has_crashed = |member: &Member| member.pod.restarts > 0;
     let may_start = |(id, member): &(&ServerId, &Member)| match member.instance {
         _ if member.retired || member.lost_its_volume() => false,
@@ -569,7 +589,7 @@ fn stop_unscheduled(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Without a leader nothing else is known to be safe.
 fn lead(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    if observed.leader().is_some() && observed.committed.is_some() {
+    if safety::led_membership(observed).is_ok() {
         return Verdict::Pass;
     }
     if copies::is_quorum_lost(cluster, observed) {
@@ -581,10 +601,10 @@ fn lead(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     Verdict::Wait(Reason::NoLeader(observed.with_role(Role::Voter).collect()))
 }
 
-/// Rewrites stale configuration files before their members need them.
+/// Rewrites stale configuration files before their members need them. Those of a standby restart.
 fn render(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let stale = observed.members.iter().filter(|(id, member)| {
-        member.instance == Instance::Running && member.stale_file && observed.healthy(**id)
+        member.stale_file && observed.healthy(**id) && observed.standby().is_none()
     });
     for_all(stale, |ids| Verdict::Do(Step::Render { ids }))
 }
@@ -620,7 +640,7 @@ fn rest_unless_absent(cluster: &Cluster, desired: &Desired, observed: &Observed)
 }
 
 fn rest(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let committed = observed.committed.as_ref();
+    let committed = observed.in_force();
     let has_left = |id: &ServerId| committed.is_some_and(|it| it.role(*id).is_none());
     let away = |instances: &[Instance]| -> Vec<ServerId> {
         let members = observed.members.iter().filter(|(id, _)| !has_left(id));

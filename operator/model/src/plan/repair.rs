@@ -14,7 +14,7 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
 pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let Some(committed) = &observed.committed else {
+    let Some(committed) = observed.in_force() else {
         return Verdict::Pass;
     };
     match stop_retired(observed, committed) {
@@ -140,7 +140,7 @@ fn blocker(
     if off {
         return Some(Blocker::Off);
     }
-    let Some(committed) = &observed.committed else {
+    let Some(committed) = observed.in_force() else {
         return Some(Blocker::Unsafe(Unsafe::NoLeader));
     };
     // It could not leave before the proposal is committed, and that may need it to be started
@@ -148,7 +148,7 @@ fn blocker(
     if observed.is_reconfiguring() {
         return Some(Blocker::Unsafe(Unsafe::Reconfiguring));
     }
-    if committed.role(id) != Some(Role::Voter) {
+    if committed.role(id) != Some(Role::Voter) || observed.standby().is_some() {
         // The report may come from a deposed leader, and this member may have become a voter since.
         return confirmed(observed).err().map(Blocker::Unsafe);
     }
@@ -196,7 +196,7 @@ pub(super) fn await_deletion(_: &Cluster, _: &Desired, observed: &Observed) -> V
 /// Deletes the data of replaced members if the policy says so: after their replacements are
 /// complete, and once it is certain that they no longer run.
 pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let Some(committed) = &observed.committed else {
+    let Some(committed) = observed.in_force() else {
         return Verdict::Pass;
     };
     let policy = |member: &Member| retention(cluster, observed, member);

@@ -23,8 +23,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     let first = roles.find_map(|role| Some((role, outgoing(observed, role).next()?)));
     let due = first.filter(|(role, _)| {
         observed
-            .committed
-            .as_ref()
+            .in_force()
             .is_some_and(|it| needs_successor(cluster, observed, it, *role))
     });
     let Some((role, id)) = due else {
@@ -32,7 +31,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     };
     let mut larger = cluster.clone();
     match (role, cluster.voters.replicas) {
-        (Role::Voter, 1) => larger.voters.replicas = 3,
+        (Role::Voter, 1) if observed.standby().is_none() => larger.voters.replicas = 3,
         (Role::Voter, _) => larger.voters.replicas += 1,
         (Role::Observer, _) => larger.observers.replicas += 1,
     }
@@ -74,8 +73,8 @@ fn needs_successor(
     let is_awaited = |id| !observed.is_outgoing(id) && !observed.ready(id);
     match role {
         // A voter has caught up before it counts.
-        Role::Voter => count == wanted,
-        Role::Observer => {
+        Role::Voter if observed.standby().is_none() => count == wanted,
+        Role::Voter | Role::Observer => {
             count == wanted || count == wanted + 1 && observed.with_role(role).any(is_awaited)
         }
     }

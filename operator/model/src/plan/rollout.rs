@@ -95,7 +95,7 @@ pub(super) fn restart_lagging(
     observed: &Observed,
 ) -> Option<Step> {
     safety::confirmed(observed).ok()?;
-    let committed = observed.committed.as_ref()?;
+    let committed = observed.in_force()?;
     let lags = |id: ServerId| observed.lag(id).is_some_and(|lag| lag > LAG_MAX);
     let delays_promotion = |id: ServerId| {
         let member = observed.members.get(&id);
@@ -162,7 +162,7 @@ pub(super) fn with_others(
 /// True if a member's successor will get the template, which may not even fit the node of the old
 /// volume. In other modes no successor comes.
 fn is_replaced_soon(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
-    observed.is_outgoing(id) && Mode::of(cluster, observed) == Mode::Normal
+    observed.is_outgoing(id) && matches!(Mode::of(cluster, observed), Mode::Normal | Mode::Standby)
 }
 
 /// Waits until the kubelets have applied the last resize, or it has failed.
@@ -191,7 +191,7 @@ pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
     };
     observed.in_force().is_some_and(|it| {
         let mut observers = it.with_role(Role::Observer).peekable();
-        it.voters().filter(proves).count() >= it.quorum()
+        it.voters().filter(proves).count() >= it.quorum().min(it.voters().count())
             && outdated(desired, observed).next().is_none()
             && !observed
                 .members
@@ -266,9 +266,10 @@ fn may_update(
 }
 
 /// True if a member's failure speaks against its template. An outgoing member may find no node only
-/// because of the volume that its successor will not have.
+/// because of the volume that its successor will not have, or that volume may be full.
 fn tells_of_template(member: &Member) -> bool {
-    member.keeps_data() && !member.is_absent && (!member.is_outgoing() || member.pod.node.is_some())
+    let blames_volume = member.is_outgoing() && (member.pod.node.is_none() || member.is_blocked());
+    member.keeps_data() && !member.is_absent && !blames_volume
 }
 
 /// True if a member says that it serves, but its pod is not ready.
@@ -360,8 +361,10 @@ fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> boo
         member.is_some_and(|member| !is_outdated(desired, member))
     });
     observed.members.get(&id).is_some_and(|member| {
-        let version = member.answer.as_ref().and_then(|it| it.config_version);
-        let lacks_version = member.pod.ready == Some(true) && version.is_none();
+        // A standby has no version.
+        let mut answer = member.answer.iter();
+        let is_complete = answer.any(|it| it.config_version.is_some() || it.standby.is_some());
+        let lacks_version = member.pod.ready == Some(true) && !is_complete;
         match matches_manifest(desired, member) {
             true => lacks_version || member.is_ready_but_blocked(),
             false => lacks_version && updated.any(|id| !observed.ready(id)),
@@ -402,10 +405,7 @@ pub(super) fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
 /// The order of restarts: first members that do not serve or have crashed (the new configuration
 /// may be the fix), then observers, then followers, and the leader last.
 pub(super) fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, ServerId) {
-    let committed = observed
-        .committed
-        .as_ref()
-        .and_then(|committed| committed.role(id));
+    let committed = observed.in_force().and_then(|it| it.role(id));
     let votes = committed == Some(Role::Voter);
     let has_crashed = observed
         .members

@@ -50,13 +50,18 @@ pub fn may_restart(
             .get(&id)
             .is_some_and(|it| it.serves() && !it.ends_soon())
     };
+    let takes_readers = |id: ServerId| {
+        let is_up = |it: &Member| it.instance == Instance::Running && it.pod.ready == Some(true);
+        observed.home().is_some() && observed.members.get(&id).is_some_and(is_up)
+    };
     // Services send no clients to a member that the kubelet finds not ready. To restart such a
     // member it is enough that the others are healthy. And members that cannot keep up must not
     // wait for each other: the restart may be the fix.
     let here = |other: ServerId| match observed.ready(id) {
         true => observed.ready(other),
         false if observed.healthy(id) => observed.healthy(other),
-        false => serves(other),
+        // The members of a site that is cut off still serve readers. An edit may restore the link.
+        false => serves(other) || takes_readers(other),
     };
     let mut away: Vec<ServerId> = observed
         .members
@@ -166,10 +171,12 @@ fn proposal_may_need(observed: &Observed, id: ServerId) -> bool {
 }
 
 /// True if a member is a voter or a future one. It may have been promoted since the membership was
-/// last heard, or since the leader that reports it was deposed.
+/// last heard, or since the leader that reports it was deposed. In a standby, nobody
+/// votes yet.
 fn may_vote(observed: &Observed, known: &Membership, id: ServerId) -> bool {
     let member = observed.members.get(&id);
-    known.role(id) == Some(Role::Voter) || member.is_some_and(|it| it.role == Role::Voter)
+    let is_meant = member.is_some_and(|it| it.role == Role::Voter);
+    observed.standby().is_none() && (known.role(id) == Some(Role::Voter) || is_meant)
 }
 
 /// True if the voters that say that they serve keep their leader, whatever happens to a voter that
@@ -198,6 +205,9 @@ fn quorum_stays(observed: &Observed) -> bool {
 pub fn may_leave(observed: &Observed, ids: &[ServerId]) -> Result<(), Unsafe> {
     let committed = led_membership(observed)?;
     confirmed(observed)?;
+    if observed.standby().is_some() {
+        return Ok(());
+    }
     let staying: Vec<ServerId> = committed.voters().filter(|id| !ids.contains(id)).collect();
     let healthy = staying
         .iter()
@@ -219,7 +229,7 @@ pub fn may_grow(observed: &Observed) -> Result<(), Unsafe> {
     let committed = led_membership(observed)?;
     let away: Vec<ServerId> = committed
         .voters()
-        .filter(|id| !observed.healthy(*id))
+        .filter(|id| may_vote(observed, committed, *id) && !observed.healthy(*id))
         .collect();
     if away.is_empty() {
         Ok(())
@@ -243,7 +253,8 @@ pub fn lacks_third_voter(cluster: &Cluster, observed: &Observed) -> bool {
 /// theirs will be the last copies.
 pub(super) fn retention(cluster: &Cluster, observed: &Observed, member: &Member) -> Retention {
     let mut voters = observed.committed.iter().flat_map(|it| it.voters());
-    match voters.any(|id| observed.healthy(id) && observed.keeps_data(id)) {
+    let is_spare = observed.standby().is_some() && confirmed(observed).is_ok();
+    match is_spare || voters.any(|id| observed.healthy(id) && observed.keeps_data(id)) {
         true => cluster.role(member.role).storage.when_scaled_down,
         false => Retention::Retain,
     }
@@ -251,7 +262,18 @@ pub(super) fn retention(cluster: &Cluster, observed: &Observed, member: &Member)
 
 /// Checks that a quorum confirms what the leader reports. A leader may have lost its followers
 /// without noticing yet.
-pub(super) fn confirmed(observed: &Observed) -> Result<(), Unsafe> {
+///
+/// For a standby, a member must follow the source. Otherwise any of them may have the best copy. A
+/// site without voters keeps no copy for anybody.
+pub(crate) fn confirmed(observed: &Observed) -> Result<(), Unsafe> {
+    if observed.standby().is_some() {
+        let follows = |id: &ServerId| observed.healthy(*id) && observed.keeps_data(*id);
+        let is_spare = led_membership(observed)?.voters().next().is_none();
+        return match is_spare || observed.members.keys().any(follows) {
+            true => Ok(()),
+            false => Err(Unsafe::NoLeader),
+        };
+    }
     let (healthy, quorum) = (healthy_voters(observed), led_membership(observed)?.quorum());
     if healthy < quorum {
         return Err(Unsafe::NoSpare { healthy, quorum });
@@ -259,10 +281,10 @@ pub(super) fn confirmed(observed: &Observed) -> Result<(), Unsafe> {
     Ok(())
 }
 
-/// The membership as the leader reports it.
-fn led_membership(observed: &Observed) -> Result<&Membership, Unsafe> {
-    let led = observed.leader().is_some();
-    let committed = observed.committed.as_ref().filter(|_| led);
+/// The membership as the leader reports it, or the record of a standby.
+pub(super) fn led_membership(observed: &Observed) -> Result<&Membership, Unsafe> {
+    let led = observed.leader().is_some() || observed.standby().is_some();
+    let committed = observed.in_force().filter(|_| led);
     committed.ok_or(Unsafe::NoLeader)
 }
 
@@ -275,8 +297,12 @@ pub fn healthy_voters(observed: &Observed) -> usize {
         .count()
 }
 
-/// Waits until a majority of the voters has applied the committed membership.
+/// Waits until a majority of the voters has applied the committed membership. A standby waits for
+/// its source, which may take days, so the other rules go on.
 pub(super) fn unsettled(observed: &Observed, committed: &Membership) -> Option<Verdict> {
+    if observed.standby().is_some() {
+        return confirmed(observed).err().map(|_| Verdict::Pass);
+    }
     let late: Vec<ServerId> = committed
         .voters()
         .filter(|id| !observed.healthy(*id))

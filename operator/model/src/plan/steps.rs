@@ -56,7 +56,7 @@ impl Step {
     /// The step's name, for status, events and metrics.
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Bootstrap { .. } => "Bootstrap",
+            Self::Bootstrap { .. } | Self::Enlist { .. } => "Bootstrap",
             Self::Start { .. } => "StartMembers",
             Self::Create { .. } => "CreateMember",
             Self::Return { .. } => "ReturnMember",
@@ -112,6 +112,7 @@ impl Step {
                 _ => None,
             },
             Self::Bootstrap { .. }
+            | Self::Enlist { .. }
             | Self::Rename { .. }
             | Self::Certify(_)
             | Self::Shift(_)
@@ -164,6 +165,7 @@ impl Step {
                 ids.contains(&leader)
             }
             Self::Bootstrap { .. }
+            | Self::Enlist { .. }
             | Self::Start { .. }
             | Self::Create { .. }
             | Self::Return { .. }
@@ -190,11 +192,9 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Bootstrap { voters, observers } => {
-                let both = [(voters, "voter"), (observers, "observer")].into_iter();
-                let both = both.filter(|(ids, _)| !ids.is_empty());
-                let words = Vec::from_iter(both.map(|(ids, role)| as_role(ids, role)));
-                write!(f, "set up a new ensemble: {}", words.join(", "))
+                write!(f, "set up a new ensemble: {}", roles(voters, observers))
             }
+            Self::Enlist { voters, observers } => write!(f, "list {}", roles(voters, observers)),
             Self::Start { ids } => write!(f, "start {}", members(ids)),
             Self::Create { ids, role } => {
                 let role = match (role, ids.len()) {
@@ -286,6 +286,15 @@ fn cert_step_words(step: &CertStep) -> String {
 
 fn its(ids: &[ServerId]) -> &'static str {
     if ids.len() == 1 { "its" } else { "their" }
+}
+
+fn roles(voters: &[ServerId], observers: &[ServerId]) -> String {
+    let both = [(voters, "voter"), (observers, "observer")].into_iter();
+    let both = both.filter(|(ids, _)| !ids.is_empty());
+    let words = both.map(|(ids, role)| as_role(ids, role));
+    words
+        .reduce(|all, one| format!("{all}, {one}"))
+        .unwrap_or_else(|| members(&[]))
 }
 
 /// `member 3 as voter`, `members 3 and 4 as voters`.

@@ -27,9 +27,10 @@ pub(super) fn shift(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
         return Verdict::Pass;
     }
     let members = || observed.members.values().filter(|it| !it.retired);
-    // An absent observer is restarted with the stage that holds when it is back.
+    // An absent observer is restarted with the stage that holds when it is back. The members of a
+    // standby do not talk to each other.
     let stages = members()
-        .filter(|it| it.may_run() && !it.is_absent)
+        .filter(|it| it.may_run() && !it.is_absent && observed.standby().is_none())
         .flat_map(|it| &it.stages);
     let stages: Vec<TlsStage> = stages.copied().collect();
     let next = match stages.is_empty() {

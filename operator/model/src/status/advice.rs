@@ -99,10 +99,7 @@ pub(super) fn of_error(observed: &Observed, plan: &Plan, error: &str) -> Advice 
 }
 
 fn can_write(observed: &Observed) -> bool {
-    observed
-        .committed
-        .as_ref()
-        .is_some_and(|it| safety::healthy_voters(observed) >= it.quorum())
+    safety::confirmed(observed).is_ok()
 }
 
 fn of_backup(status: &ZooKeeperEnsembleStatus) -> Option<Advice> {

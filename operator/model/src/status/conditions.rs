@@ -13,6 +13,7 @@ use crate::membership::ServerId;
 use crate::observed::{Instance, Observed, UpdateSlot};
 use crate::plan::recovery::copies::is_quorum_lost;
 use crate::plan::safety::{self, Unsafe};
+use crate::plan::standby::site::HAS_OWN_HISTORY;
 use crate::plan::suspension::suspends;
 use crate::plan::{Plan, QUORUM_LOST, Reason, SUSPENDED, Step};
 use crate::wanted::cluster::Cluster;
@@ -166,6 +167,7 @@ pub(super) fn halt(cluster: &Cluster, observed: &Observed, plan: &Plan) -> Optio
     match plan.waiting {
         Some(Reason::Paused(_)) => None,
         Some(Reason::Suspended) => Some(SUSPENDED),
+        _ if observed.must_not_lead(cluster.follow.as_ref()) => Some(HAS_OWN_HISTORY),
         _ if recovers => Some("Recovering"),
         _ => suspends(cluster, observed).then_some("Suspending"),
     }
@@ -247,6 +249,7 @@ fn reason_of_step(step: &Step, observed: &Observed) -> &'static str {
         Step::Start { .. } if !observed.was_led() => "Bootstrapping",
         Step::Start { .. } | Step::Restart { .. } | Step::Render { .. } => "Restarting",
         Step::Create { .. }
+        | Step::Enlist { .. }
         | Step::Return { .. }
         | Step::Join { .. }
         | Step::Promote { .. }

@@ -237,11 +237,13 @@ fn initial(
 ) -> Option<MembershipStatus> {
     let ids = |ids: &[ServerId]| ids.iter().map(|id| id.0).collect();
     let decided = match &plan.next {
-        Some(Step::Bootstrap { voters, observers }) => Some(MembershipStatus {
-            version: None,
-            voters: ids(voters),
-            observers: ids(observers),
-        }),
+        Some(Step::Bootstrap { voters, observers } | Step::Enlist { voters, observers }) => {
+            Some(MembershipStatus {
+                version: None,
+                voters: ids(voters),
+                observers: ids(observers),
+            })
+        }
         _ => None,
     };
     let decided = decided.or_else(|| previous.initial.clone());

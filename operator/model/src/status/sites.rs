@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use zoo::site::{HomeContact, Progress, Reception, Visit};
+use zoo::site::{HomeContact, MemberState, Progress, Reception, Visit};
 
 use super::Now;
 use crate::advice::{Advice, Cause, Remedy};
@@ -70,7 +70,14 @@ pub(super) fn advice(sites: &[SiteStatus]) -> impl Iterator<Item = Advice> {
             SiteState::NotFollowing => (Cause::SiteBehind, Remedy::ReadLogs),
         };
         let advice = Advice::new(cause, finding(site)).about(&site.secret_name);
-        Some(advice.offer(&[remedy]))
+        let advice = advice.offer(&[remedy]);
+        Some(match site.message.as_str() {
+            SILENT_AT_HOME => {
+                advice.note("if it is gone or has no members, remove it from spec.sites")
+            }
+            REFUSING | OTHER_IDS => advice.note(PROMOTE_OR_DISCARD),
+            _ => advice,
+        })
     })
 }
 
@@ -95,20 +102,37 @@ struct Reading {
     progress: Progress,
 }
 
+impl Reading {
+    /// What home makes of a report of this age. A member that has fallen silent is cut off,
+    /// whatever it was doing then, unless it has said that it stops.
+    fn second_hand(mut progress: Progress, age_ms: u64) -> Self {
+        let age = Duration::from_millis(age_ms);
+        progress.behind_ms = progress.behind_ms.saturating_add(age_ms);
+        if age > TIME_LIMIT && progress.state.is_some_and(|it| it != MemberState::Leaving) {
+            progress.state = Some(MemberState::CutOff);
+        }
+        Self { age, progress }
+    }
+
+    /// True if the member gives its clients old data.
+    fn is_outdated(&self) -> bool {
+        let is_old = Duration::from_millis(self.progress.behind_ms) > TIME_LIMIT;
+        match self.progress.state {
+            Some(MemberState::Refusing) => true,
+            Some(MemberState::InSync | MemberState::Behind | MemberState::CutOff) => is_old,
+            Some(MemberState::Joining | MemberState::Leaving) | None => false,
+        }
+    }
+}
+
 fn at_home(cluster: &Cluster, observed: &Observed, site: &SiteSpec, now: Now) -> SiteStatus {
     let visits = last_visits(observed, &site.name);
-    let reading = |visit: &&Visit| Reading {
-        age: Duration::from_millis(visit.age_ms),
-        progress: Progress {
-            behind_ms: visit.hello.progress.behind_ms.saturating_add(visit.age_ms),
-            ..visit.hello.progress
-        },
-    };
+    let reading = |visit: &&Visit| Reading::second_hand(visit.hello.progress, visit.age_ms);
     let before = observed.sites.record(&site.name);
     let mut status = SiteStatus {
         name: site.name.clone(),
         secret_name: site.secret_name(&cluster.name),
-        address: observed.sites.address_of(site),
+        address: observed.sites.address_of_edition(site),
         ids: cluster.site_ids.get(&site.name).map(ids_text),
         ..measured(before, &Vec::from_iter(visits.iter().map(reading)), now)
     };
@@ -116,10 +140,17 @@ fn at_home(cluster: &Cluster, observed: &Observed, site: &SiteSpec, now: Now) ->
     let current = visits.iter().filter(|it| reading(it).age <= TIME_LIMIT);
     // One member with an old Secret is enough to hold up a change of the CA.
     let oldest = current
+        .clone()
         .map(|it| &it.hello.edition)
         .max_by_key(|it| Some(*it) != wanted);
     status.edition = oldest.cloned().or(status.edition);
     let is_outdated = status.edition.is_some() && status.edition.as_ref() != wanted;
+    let ids = cluster.site_ids.get(&site.name);
+    let has_new_id = |it: &&Visit| ids.is_some_and(|ids| ids.contains(&it.hello.id));
+    let has_moved =
+        status.state == SiteState::InSync && !is_outdated && current.clone().all(has_new_id);
+    let former = cluster.former_ids_of(&site.name).filter(|_| !has_moved);
+    status.former_ids = former.map(ids_text).collect();
     let (state, words) = match status.state {
         _ if cluster.suspended => (SiteState::Waiting, "home is suspended"),
         _ if status.ids.is_none() => (SiteState::Waiting, NO_IDS),
@@ -129,6 +160,7 @@ fn at_home(cluster: &Cluster, observed: &Observed, site: &SiteSpec, now: Now) ->
             "it has never called; copy its Secret there",
         ),
         SiteState::NoContact if is_outdated => (SiteState::NeedsSecret, SILENT_AND_OUTDATED),
+        SiteState::NoContact => (SiteState::NoContact, SILENT_AT_HOME),
         SiteState::InSync if is_outdated => (SiteState::NeedsSecret, OUTDATED),
         _ => return status,
     };
@@ -152,15 +184,14 @@ fn last_visits<'a>(observed: &'a Observed, site: &str) -> Vec<&'a Visit> {
 
 fn at_site(cluster: &Cluster, observed: &Observed, home: &Home, now: Now) -> SiteStatus {
     let contacts = observed.home_contacts();
-    let reading = |it: HomeContact| {
-        let (age, progress) = (Duration::from_millis(it.age_ms?), it.progress);
-        Some(Reading { age, progress })
+    let reading = |it: HomeContact| Reading {
+        age: it.age_ms.map_or(Duration::MAX, Duration::from_millis),
+        progress: it.progress,
     };
-    let readings = Vec::from_iter(contacts.clone().filter_map(reading));
-    let secret = cluster
-        .follow
-        .as_ref()
-        .and_then(|it| it.secret_name.clone());
+    let readings = Vec::from_iter(contacts.clone().map(reading));
+    let secret = observed
+        .standby()
+        .and_then(|it| it.record.secret_name.clone());
     // A site asks its members itself, so it need not go by the record while none answers.
     let before = observed.sites.record(&home.site).map(|it| SiteStatus {
         state: SiteState::Waiting,
@@ -175,9 +206,12 @@ fn at_site(cluster: &Cluster, observed: &Observed, home: &Home, now: Now) -> Sit
         ..measured(before.as_ref(), &readings, now)
     };
     let has = |reception| contacts.clone().any(|it| it.reply.reception == reception);
+    let ids = observed.ids_for_members(cluster.follow.as_ref());
+    let has_admitted_id = observed.members.keys().any(|id| ids.contains(&id.0));
     let is_idle = cluster.suspended || cluster.voters.replicas + cluster.observers.replicas == 0;
     let (state, words) = match (status.state, &cluster.secret_problem) {
         _ if is_idle => (SiteState::Waiting, "no member is meant to run"),
+        _ if has(Reception::Refused) && !has_admitted_id => (SiteState::NotFollowing, OTHER_IDS),
         _ if has(Reception::Refused) => (SiteState::NeedsSecret, REFUSED),
         _ if has(Reception::Untrusted) => (SiteState::NeedsSecret, UNTRUSTED),
         (SiteState::NotFollowing, _) if has(Reception::Busy) => (SiteState::NoContact, NO_LEADER),
@@ -211,12 +245,16 @@ fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> Site
         .max();
     // Servers forget at a restart, and the record is only written now and then.
     let is_unknown = readings.is_empty() && last_contact >= ago(TIME_LIMIT + RECORD_AGE).map(Time);
+    let refuses = current().any(|it| it.state == Some(MemberState::Refusing));
+    let has_outdated = readings.iter().any(Reading::is_outdated);
     let (state, words) = match behind {
         _ if last_contact.is_none() => (SiteState::Waiting, "it has not reached home yet"),
         _ if is_unknown && before.state == SiteState::InSync => return before,
         None if current().next().is_none() => (SiteState::NoContact, SILENT),
+        None if refuses => (SiteState::NotFollowing, REFUSING),
         None => (SiteState::NotFollowing, NOT_FOLLOWING),
         Some(behind) if behind > TIME_LIMIT => (SiteState::Behind, BEHIND),
+        Some(_) if has_outdated => (SiteState::Behind, SOME_BEHIND),
         Some(_) => (SiteState::InSync, "it serves, and keeps up"),
     };
     SiteStatus {
@@ -228,6 +266,7 @@ fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> Site
             .max(),
         last_contact,
         complete_until: behind
+            .filter(|_| words != SOME_BEHIND)
             .and_then(ago)
             .map(Time)
             .or(before.complete_until.clone()),
@@ -241,6 +280,14 @@ pub(super) const CATCHING_UP: &str = "SiteNotFollowing";
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 const RECORD_AGE: Duration = Duration::from_secs(super::PROGRESS_EVERY_S as u64);
 const SILENT: &str = "its members and home do not hear each other";
+const SILENT_AT_HOME: &str = "home does not hear its members";
+const SOME_BEHIND: &str =
+    "some of its members are cut off or catching up, and have old data; the others keep up";
+const REFUSING: &str = "home has lost data, so its members keep theirs, and do not follow";
+const OTHER_IDS: &str =
+    "home has given it other server ids and may have lost data, so its members keep theirs";
+const PROMOTE_OR_DISCARD: &str = "to keep the site's data, stop home and promote the site. To discard it, remove \
+    follow.allowPromotion, and scale the site to 0 and back with storage.whenScaledDown: Delete";
 const NO_LEADER: &str = "home has no leader";
 const BEHIND: &str =
     "its data is more than 15 s old, because the link or its members are slower than the writes";
@@ -253,3 +300,23 @@ const UNTRUSTED: &str = "it does not trust home's certificate, because home has 
 const NO_ADDRESS: &str =
     "its Secret waits for an address; the load balancer has none yet, and spec.sites names none";
 const NO_IDS: &str = "no range of server ids is free for it; lower its maxMembers";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn home_takes_a_silent_member_for_outdated_unless_it_has_left() {
+        use MemberState::{InSync, Joining, Leaving};
+        for (state, is_outdated) in [(InSync, true), (Joining, true), (Leaving, false)] {
+            let progress = Progress {
+                serves: state == InSync,
+                lag: 0,
+                behind_ms: 0,
+                state: Some(state),
+            };
+            let after = |ms| Reading::second_hand(progress, ms).is_outdated();
+            assert_eq!((after(1000), after(16_000)), (false, is_outdated));
+        }
+    }
+}

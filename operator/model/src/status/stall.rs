@@ -61,9 +61,7 @@ pub(super) fn stalled(
             ..
         }) => return Some("BadTemplate"),
         Some(Reason::NoFreeId) => return Some("NoFreeServerId"),
-        Some(Reason::Site(ref why @ (SiteWait::NoSecret(..) | SiteWait::TooFewIds(_)))) => {
-            return Some(why.name());
-        }
+        Some(Reason::Site(ref why)) if *why != SiteWait::Home => return Some(why.name()),
         Some(Reason::AllLost) => return Some("AllDataLost"),
         Some(Reason::BackupFound(_) | Reason::TwoBackups(_)) => return Some("BackupFound"),
         _ if plan.at_rest() || waits_on_purpose(plan) => return None,

@@ -9,6 +9,7 @@ use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{Health, Summary};
 use crate::observed::Observed;
 use crate::plan::safety::healthy_voters;
+use crate::plan::standby::site::HAS_OWN_HISTORY;
 use crate::plan::take_over::status::{KEPT, OLD_STATEFUL_SET};
 use crate::plan::{QUORUM_LOST, SUSPENDED};
 use crate::wanted::cluster::Cluster;
@@ -51,7 +52,8 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
     let site = holds(SITE_TROUBLE);
     let by_urgency = [
         (
-            stalled.filter(|it| [QUORUM_LOST, "SeedFailed"].contains(&&*it.reason)),
+            stalled
+                .filter(|it| [QUORUM_LOST, "SeedFailed", HAS_OWN_HISTORY].contains(&&*it.reason)),
             Health::Down,
         ),
         (

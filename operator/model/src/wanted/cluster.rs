@@ -121,6 +121,9 @@ pub struct Cluster {
     /// Their server ids, which come from the status.
     #[serde(skip)]
     pub site_ids: SiteIds,
+    /// The ranges that a site's members may still use, each with the site's name.
+    #[serde(skip)]
+    pub former_site_ids: Vec<(String, std::ops::RangeInclusive<u8>)>,
     /// The approval of a recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recover_from: Option<RecoverFrom>,

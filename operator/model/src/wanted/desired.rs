@@ -179,13 +179,28 @@ fn hashes(
         ),
         false => (hash_of(&restart), hash_of(&manifest)),
     };
-    (with_sasl(cluster, hash), with_sasl(cluster, manifest_hash))
+    [hash, manifest_hash]
+        .map(|it| with_sessions(cluster, with_sasl(cluster, it)))
+        .into()
 }
 
 /// Another Secret or principal needs a restart, though no key changes.
 fn with_sasl(cluster: &Cluster, hash: String) -> String {
     match &cluster.sasl {
         Some(sasl) => hash_of(&(hash, sasl)),
+        None => hash,
+    }
+}
+
+/// A member reads the session secret when it starts. With another one than its home's, it would
+/// tell the clients that move to it that their sessions have expired.
+fn with_sessions(cluster: &Cluster, hash: String) -> String {
+    match cluster
+        .home
+        .as_ref()
+        .and_then(|it| it.session_hash.as_ref())
+    {
+        Some(secret) => hash_of(&(hash, secret)),
         None => hash,
     }
 }

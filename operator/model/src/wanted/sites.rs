@@ -4,8 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use zoo::site::Admission;
+
 use crate::crd::ZooKeeperEnsembleStatus;
-use crate::crd::sites::{Home, SiteSpec};
+use crate::crd::sites::Home;
 use crate::membership::{SERVER_ID_MAX, ServerId};
 use crate::wanted::cluster::Cluster;
 
@@ -15,21 +17,45 @@ impl Cluster {
     pub(crate) fn reserves(&self, id: ServerId) -> bool {
         let has_it =
             |ids: &RangeInclusive<u8>| u8::try_from(id.0).is_ok_and(|it| ids.contains(&it));
-        self.external.contains(&id) || self.site_ids.values().any(has_it)
+        let former = self.former_site_ids.iter().map(|(_, ids)| ids);
+        self.external.contains(&id) || self.site_ids.values().chain(former).any(has_it)
+    }
+
+    /// Takes the sites' ids from the members' `zoo.cfg` files, in case the status is lost.
+    pub fn recall_site_ids<'a>(&mut self, files: impl Iterator<Item = &'a String>) {
+        let lines = files
+            .flat_map(|it| it.lines())
+            .filter_map(|it| it.split_once('='));
+        let lists = lines.filter(|(key, _)| *key == zoo::site::SITES);
+        for site in lists
+            .filter_map(|(_, it)| Admission::parse_all(it))
+            .flatten()
+        {
+            if self.sites.iter().any(|it| it.name == site.name) {
+                self.site_ids.entry(site.name).or_insert(site.ids);
+            }
+        }
     }
 
     /// Gives each site its ids. Those on record stay, so that one site's coming and going changes
-    /// no other's Secret.
+    /// no other's Secret. If a range changes, the old one stays admitted: its members must go on
+    /// until the site has the new Secret, and has replaced them.
     pub(crate) fn place_sites(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
-        let recorded = |site: &SiteSpec| {
-            let record = status?.sites.iter().find(|it| it.name == site.name)?;
-            Some((site.name.clone(), zoo::site::ids(record.ids.as_ref()?)?))
-        };
-        self.site_ids = self.sites.iter().filter_map(recorded).collect();
+        let records = status.iter().flat_map(|it| &it.sites);
+        for record in records.filter(|it| self.sites.iter().any(|site| site.name == it.name)) {
+            let named = |text: &String| Some((record.name.clone(), zoo::site::ids(text)?));
+            self.site_ids.extend(record.ids.iter().filter_map(named));
+            let former = record.former_ids.iter().filter_map(named);
+            self.former_site_ids.extend(former);
+        }
         let members = status.iter().flat_map(|it| &it.members).map(|it| it.id);
         let taken: BTreeSet<u32> = members.collect();
         for site in self.sites.clone() {
             let (before, count) = (self.site_ids.remove(&site.name), site.max_members as usize);
+            let own = self
+                .former_site_ids
+                .extract_if(.., |(name, _)| *name == site.name);
+            let mut former = Vec::from_iter(own.map(|(_, ids)| ids).chain(before.clone()));
             let is_free =
                 |id: u8| !taken.contains(&id.into()) && !self.reserves(ServerId(id.into()));
             let ids = match before {
@@ -37,15 +63,30 @@ impl Cluster {
                 // A site that cannot grow goes on as it is.
                 before => best_range(count, before.as_ref(), is_free).or(before),
             };
+            former.retain(|old| !old.clone().all(|id| ids.iter().any(|it| it.contains(&id))));
+            let former = former.into_iter().map(|it| (site.name.clone(), it));
+            self.former_site_ids.extend(former);
             self.site_ids.extend(ids.map(|it| (site.name, it)));
         }
     }
 
+    /// The ranges that a site has had, and may still use.
+    pub(crate) fn former_ids_of(&self, site: &str) -> impl Iterator<Item = &RangeInclusive<u8>> {
+        let own = self.former_site_ids.iter().filter(move |it| it.0 == site);
+        own.map(|(_, ids)| ids)
+    }
+
     /// The name of the Secret that this ensemble is to read, because it is a site or about to
-    /// become one.
-    pub fn site_secret(&self, status: Option<&ZooKeeperEnsembleStatus>) -> Option<&str> {
-        let name = self.follow.as_ref()?.secret_name.as_deref();
-        name.filter(|_| self.is_standby_by(status))
+    /// become one. The record stands in for a manifest that has lost `follow`.
+    pub fn site_secret<'a>(
+        &'a self,
+        status: Option<&'a ZooKeeperEnsembleStatus>,
+    ) -> Option<&'a str> {
+        let name = match &self.follow {
+            Some(follow) => &follow.secret_name,
+            None => &status?.follow.as_ref()?.secret_name,
+        };
+        name.as_deref().filter(|_| self.is_standby_by(status))
     }
 
     /// Takes what that Secret says, or why it cannot be used.
@@ -99,7 +140,8 @@ impl Cluster {
 }
 
 /// The free range that keeps most of the ids from `before`, whose members would have to be
-/// replaced. Among equals the highest, because home's own members count from 1.
+/// replaced. Among equals one within [`BEST_IDS`], and the highest, because home's own members
+/// count from 1.
 fn best_range(
     count: usize,
     before: Option<&RangeInclusive<u8>>,
@@ -114,9 +156,14 @@ fn best_range(
         let lowest_first = before.cloned().into_iter().flatten();
         Vec::from_iter(lowest_first.map(|id| ids.contains(&id)))
     };
-    let best = free.max_by_key(|ids| kept(ids))?;
+    let best = free.max_by_key(|ids| (kept(ids), ids.iter().all(|it| BEST_IDS.contains(it))))?;
     Some(*best.first()?..=*best.last()?)
 }
+
+/// An id is the top byte of a session's, so the sessions of higher ones are negative. Some
+/// applications take a node with such an `ephemeralOwner` for a persistent one. The lowest ids are
+/// left to home for the same reason.
+const BEST_IDS: RangeInclusive<u8> = 21..=127;
 
 /// The keys on which the meaning of a transaction, a session or a client's rights depends.
 pub(crate) const SHARED_KEYS: [&str; 15] = [
@@ -142,13 +189,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_is_high_and_keeps_the_ids_of_the_first_members() {
+    fn a_range_has_positive_sessions_and_keeps_the_ids_of_the_first_members() {
         let beside_another = |id| !(235..=254).contains(&id);
         for (count, before, expected) in [
-            (20, None, Some(215..=234)),
+            (20, None, Some(108..=127)),
+            (110, None, Some(125..=234)),
             (5, Some(215..=234), Some(215..=219)),
             (30, Some(215..=234), Some(205..=234)),
-            (30, Some(100..=119), Some(100..=129)),
+            (30, Some(100..=119), Some(98..=127)),
             (235, None, None),
         ] {
             assert_eq!(best_range(count, before.as_ref(), beside_another), expected);

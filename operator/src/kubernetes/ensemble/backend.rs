@@ -208,7 +208,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Withdraw { ids } => boxed(|| in_place::withdraw(cx, observed, ids)).await,
             Step::Certify(step) => boxed(|| memory.certificates.certify(cx, step)).await,
             // The status that was just published is its record.
-            Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
+            Step::Shift(_) | Step::Recover(_) | Step::Enlist { .. } | Step::PromoteStandby => {
+                Ok(())
+            }
             Step::Seat(step) => boxed(|| memory.seats.take(cx, &self.ctx.members, step)).await,
             Step::Seed { .. } => boxed(|| recovery::seed(cx, observed)).await,
             Step::WithdrawSeed => boxed(|| recovery::withdraw_seed(cx)).await,

@@ -32,7 +32,8 @@ pub(super) async fn in_force<M>(
 ) -> Result<(Option<Cluster>, Option<String>), ApiError> {
     let stored = accepted(ensemble).map(|it| it.or_else(|| accepted_by_first_release(ensemble)));
     let before = stored.as_ref().ok().and_then(Option::as_ref);
-    let resumed = |it: Cluster| {
+    let resumed = |mut it: Cluster| {
+        it.recall_site_ids(seen.files());
         // Without the record of a take-over, not even the last valid manifest can be followed.
         let progress = progress(ensemble, &it, seen).ok()?;
         Some(resume(

@@ -60,6 +60,8 @@ pub const HAS_LOG: &str = "zookeeper.ensemble.dev/has-log";
 /// Annotation of claims: the member has had a vote. So the claims alone tell who the voters are,
 /// and that there is a history.
 pub const VOTED: &str = "zookeeper.ensemble.dev/voted";
+/// Annotation on a claim of a standby: its [mark](crate::observed::standby::Follow::mark).
+pub const STANDBY: &str = "zookeeper.ensemble.dev/standby";
 /// Annotation of claims: the VolumeAttributesClass that the manifest asked for. A cluster without
 /// that feature drops it from the claim's spec.
 pub const ATTRIBUTES: &str = "zookeeper.ensemble.dev/attributes-class";

@@ -32,7 +32,8 @@ pub(crate) async fn create_volumes(
 ) -> Result<(), BackendError> {
     match cx.data_claim(id).is_ok_and(|it| adoption::role(it) != role) {
         true => delete(cx, id).await,
-        false => create(cx, id, role, false).await,
+        // All members of a standby found the ensemble that a promotion begins.
+        false => create(cx, id, role, cx.status().is_standby()).await,
     }
 }
 

@@ -60,7 +60,8 @@ pub(crate) async fn for_servers(
     memory: &mut SessionSecret,
 ) -> Result<ServerSecrets, BackendError> {
     let super_digest = super_digest(&super_password(cx).await?);
-    let session = kept_session_secret(cx.seen.files());
+    // A site may have the files of a former history, and must go by its home.
+    let session = kept_session_secret(cx.seen.files()).filter(|_| cx.cluster.home.is_none());
     let has_files = cx.cluster.tls.has_secret_files();
     if session.is_some() && !has_files {
         return Ok(ServerSecrets {

@@ -19,6 +19,7 @@ use crate::kubernetes::objects::claim::claims_uid;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::{Contradiction, Parts, Seen, whose_claim};
 use crate::membership::Role;
+use crate::observed::standby::FOLLOWING;
 use crate::observed::{Member, TroubleKind};
 use crate::wanted::cluster::Cluster;
 
@@ -43,9 +44,15 @@ pub(crate) fn earlier(
     let mixed = claims
         .iter()
         .any(|claim| uid_of(claim).as_ref() != Some(&uid));
-    // Observers' data or logs alone could never produce a leader.
-    let can_lead = |claim: &&PersistentVolumeClaim| may_vote(claim) && !is_log(cluster, claim);
-    if mixed || Some(&uid) == claims_uid(ensemble) || !claims.iter().any(can_lead) {
+    // Observers' data or logs alone could never produce a leader. A standby needs none.
+    let can_serve = |claim: &&PersistentVolumeClaim| {
+        let follows = claim
+            .annotations()
+            .get(names::STANDBY)
+            .is_some_and(|it| it == FOLLOWING);
+        follows || may_vote(claim) && !is_log(cluster, claim)
+    };
+    if mixed || Some(&uid) == claims_uid(ensemble) || !claims.iter().any(can_serve) {
         return Ok(recorded);
     }
     let blocker = |claim: &&PersistentVolumeClaim| {

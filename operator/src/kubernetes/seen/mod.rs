@@ -170,10 +170,7 @@ pub fn observed(
     let own = |(id, report): &(&ServerId, &Report)| report.is_of(**id, address_of);
     let reports: BTreeMap<&ServerId, &Report> = reports.iter().filter(own).collect();
     let status = ensemble.status.as_ref();
-    let place = |recorded: &MembershipStatus| {
-        let version = u64::from_str_radix(recorded.version.as_deref().unwrap_or_default(), 16);
-        recorded.placed(version.unwrap_or_default(), address_of)
-    };
+    let place = |it: &MembershipStatus| it.placed(version_of(it), address_of);
     let mut observed = Observed {
         initial: status.and_then(|it| it.initial.as_ref()).map(place),
         remembered: status.and_then(|it| it.membership.as_ref()).map(place),
@@ -217,12 +214,18 @@ pub fn observed(
         observed.members.insert(*id, member);
     }
     find_memberships(&mut observed, cluster, &reports, &parts, address_of);
-    recall_voters(&mut observed, cluster, &parts, seen, now);
+    if !status.is_some_and(|it| it.is_standby()) {
+        recall_voters(&mut observed, cluster, &parts, seen, now);
+    }
     outgoing::note_deletions(&mut observed, cluster, &parts, seen);
     find_stale_files(&mut observed, cluster, seen);
     templates::note_lack_of_room(&mut observed, seen, now);
     templates::note_outdated_service(&mut observed, desired, seen, status);
     Ok(observed)
+}
+
+fn version_of(recorded: &MembershipStatus) -> u64 {
+    u64::from_str_radix(recorded.version.as_deref().unwrap_or_default(), 16).unwrap_or_default()
 }
 
 /// A member's address. Clients get the name of its Service once that exists.

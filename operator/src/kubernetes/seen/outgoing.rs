@@ -97,8 +97,8 @@ pub(crate) fn check_edit(
         .recovery
         .as_ref()
         .is_some_and(|it| it.phase != Phase::Done);
-    if status.is_standby() || recovers || cluster.take_over.as_ref().is_some_and(|it| !it.finish) {
-        let message = "members cannot be replaced in a standby, or during a take-over or a recovery; change the storage afterwards";
+    if recovers || cluster.take_over.as_ref().is_some_and(|it| !it.finish) {
+        let message = "members cannot be replaced during a take-over or a recovery; change the storage afterwards";
         return moving.next().map(|_| Problem {
             path: "spec.storage".into(),
             message: message.into(),

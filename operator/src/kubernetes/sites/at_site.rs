@@ -20,8 +20,8 @@ use crate::wanted::cluster::Cluster;
 pub(crate) struct Carried {
     /// Its name, when it was read, and what it said.
     read: Option<(String, Now, Result<Home, String>)>,
-    /// The edition that the members' copy has.
-    delivered: Option<String>,
+    /// What the members' copy says.
+    delivered: Option<Home>,
 }
 
 impl Carried {
@@ -50,17 +50,16 @@ impl Carried {
         Ok(())
     }
 
-    /// Passes a new edition on to the members, which follow their files.
+    /// Passes a new Secret on to the members, which follow their files.
     pub(crate) async fn deliver(
         &mut self,
         cx: &EnsembleApi<'_>,
         session: &mut SessionSecret,
     ) -> Result<(), BackendError> {
         let home = self.read.as_ref().and_then(|(.., it)| it.as_ref().ok());
-        let edition = home.map(|it| it.edition.clone());
-        if edition.is_some() && edition != self.delivered {
+        if home.is_some() && home != self.delivered.as_ref() {
             secrets::for_servers(cx, session).await?;
-            self.delivered = edition;
+            self.delivered = home.cloned();
         }
         Ok(())
     }

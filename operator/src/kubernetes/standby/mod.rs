@@ -5,7 +5,7 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::api::ensemble::EnsembleApi;
-use super::objects::names::data_claim;
+use super::objects::names::{STANDBY, data_claim};
 use super::parts::claims::patch_claim;
 use super::seen::by_name;
 use crate::backend::BackendError;
@@ -17,7 +17,7 @@ use crate::observed::Observed;
 pub(super) fn marks(cx: &EnsembleApi<'_>, found: &Observed) -> Vec<String> {
     let claim = |id: &ServerId| by_name(&cx.seen.claims, &data_claim(&cx.cluster.name, *id));
     let claims = found.members.keys().filter_map(claim);
-    let marks = claims.filter_map(|it| it.annotations().get(MARK));
+    let marks = claims.filter_map(|it| it.annotations().get(STANDBY));
     marks.cloned().collect()
 }
 
@@ -41,15 +41,14 @@ pub(super) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
         if let Ok(claim) = cx.data_claim(*id)
             && claim
                 .annotations()
-                .get(MARK)
+                .get(STANDBY)
                 .is_none_or(|it| it != follow.mark())
         {
-            let patch = json!({"metadata": {"resourceVersion": claim.resource_version(), "annotations": {MARK: follow.mark()}}});
+            let patch = json!({"metadata": {"resourceVersion": claim.resource_version(), "annotations": {STANDBY: follow.mark()}}});
             outcome = outcome.and(patch_claim(cx, claim, &patch).await);
         }
     }
     outcome
 }
 
-const MARK: &str = "zookeeper.ensemble.dev/standby";
 const TOUCHED: &str = "zookeeper.ensemble.dev/promoted-at";

@@ -17,6 +17,7 @@ pub fn quick() -> Vec<Run> {
         "one-voter fixed-class larger RevertSize",
         "one-voter other-user SetFsGroup",
         "pending-observer full-memory RaiseMemory",
+        "at-site claim-quota other-class RaiseQuota",
     ]
     .map(Run::parse)
     .into()

@@ -41,7 +41,7 @@ pub const FEATURES: Table = &[
     ("fixed-class", Feature("storage: {storageClass: fixed}")),
 ];
 
-/// Those of one member hit member 1, so that they meet each other and the edit `replace`.
+/// Those of one member hit the [`first`], so that they meet each other and the edit `replace`.
 pub const OBSTACLES: Table = &[
     (
         "pod-quota",
@@ -66,16 +66,19 @@ pub const OBSTACLES: Table = &[
         "full-nodes",
         Event(|it| it.no_room_for.extend(["voter", "observer"])),
     ),
-    ("full-disk", Event(|it| volume(it, 1).full = true)),
+    ("full-disk", Event(|it| volume(it, first(it)).full = true)),
     (
         "full-memory",
-        Event(|it| it.ensemble.tree_bytes = it.memory_limit(1).map(tree_limit)),
+        Event(|it| it.ensemble.tree_bytes = it.memory_limit(first(it)).map(tree_limit)),
     ),
-    ("held-claim", Event(|it| hold(it, &World::claim_key(1)))),
-    ("held-pod", Event(|it| hold(it, &World::pod_key(1)))),
+    (
+        "held-claim",
+        Event(|it| hold(it, &World::claim_key(first(it)))),
+    ),
+    ("held-pod", Event(|it| hold(it, &World::pod_key(first(it))))),
     ("bucket-away", Event(|it| it.tasks.bucket_is_away = true)),
     ("used-volume", Event(|it| it.has_used_volume = true)),
-    ("lost-node", Event(|it| lose_node(it, 1, true))),
+    ("lost-node", Event(|it| lose_node(it, first(it), true))),
 ];
 
 pub const EDITS: Table = &[
@@ -90,7 +93,10 @@ pub const EDITS: Table = &[
     ("tiny-volumes", Edit("storage: {size: 128Mi}")),
     ("more-memory", Edit("resources: {limits: {memory: 1Gi}}")),
     ("tiny-memory", Edit("resources: {limits: {memory: 128Mi}}")),
-    ("replace", Event(|it| request(it, it.voters()[0].0))),
+    (
+        "replace",
+        Event(|it| request(it, it.voters().first().map_or(first(it), |id| id.0))),
+    ),
     ("add-voters", Event(add_voters)),
     ("add-observer", Event(add_observer)),
     ("new-image", Edit("image: 'node:2'")),
@@ -144,6 +150,14 @@ fn merge(into: &mut Value, patch: Value) {
         merge(&mut into[name], value);
     }
     into.as_object_mut().unwrap().retain(|_, it| !it.is_null());
+}
+
+/// The id of the member that was created first.
+fn first(world: &World) -> u32 {
+    match world.spec()["follow"].is_object() {
+        true => 51,
+        false => 1,
+    }
 }
 
 /// The volume of a member's data.

@@ -18,6 +18,14 @@ pub const MISHAPS: Table = &[
     ("no-repair", Feature("repair: {replaceDamaged: false}")),
     ("issuer", Feature("tls: {issuerRef: {name: corporate}}")),
     ("standby", Feature(FOLLOW)),
+    (
+        "at-site",
+        Feature("{follow: {secretName: from-home}, observers: {replicas: 2}}"),
+    ),
+    (
+        "at-second-site",
+        Feature("follow: {secretName: from-home, allowPromotion: true}"),
+    ),
     ("pause", Edit("updatePolicy: {pause: true}")),
     ("bad-config", Edit("config: {preAllocSize: 13}")),
     ("empty-image", Edit("image: 'scratch:1'")),

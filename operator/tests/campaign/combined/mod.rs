@@ -43,6 +43,13 @@ fn a_user_who_follows_the_advice_gets_out() {
     assert!(unplayed.is_empty(), "never played: {unplayed:?}");
 }
 
+#[test]
+fn a_user_of_a_site_who_follows_the_advice_gets_out() {
+    let seed = std::env::var("COMBINED_SEED").map_or(0, |it| it.parse().unwrap());
+    let runs = pairs::at_sites(seed).take(depth::pick(1, usize::MAX));
+    play(&Vec::from_iter(runs));
+}
+
 /// Without playing them, so that a quick run notices a new remedy, too.
 #[test]
 fn the_runs_aim_at_every_pair_and_every_remedy() {

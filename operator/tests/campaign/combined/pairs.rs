@@ -54,6 +54,20 @@ pub fn covering(seed: u64) -> Vec<Run> {
     runs
 }
 
+/// The same runs at a site, with and without voters in turn. What only a home has is left out.
+pub fn at_sites(seed: u64) -> impl Iterator<Item = Run> {
+    let kinds = ["at-site", "at-second-site"].into_iter().cycle();
+    covering(seed)
+        .into_iter()
+        .zip(kinds)
+        .map(|(mut run, kind)| {
+            run.names
+                .retain(|it| !["backup", "bucket-away", "site", "add-site"].contains(it));
+            run.names.insert(0, kind);
+            run
+        })
+}
+
 /// The ingredient that adds the most open pairs to a run, if any adds one.
 fn best(
     chosen: &[&'static str],

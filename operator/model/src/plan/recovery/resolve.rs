@@ -14,9 +14,12 @@ impl Observed {
                 member.answer = None;
             }
         }
-        // The member of an unfinished restore does not make an ensemble.
+        self.recovery = recovery;
+    }
+
+    /// The member of an unfinished restore does not make an ensemble.
+    pub(crate) fn forget_unfinished_restore(&mut self) {
         let is_new = !self.was_led() && self.members.values().all(Member::is_newcomer);
         self.initial.take_if(|it| is_new && it.servers.is_empty());
-        self.recovery = recovery;
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! The manifest makes a standby only of a new ensemble. From then on the status decides, or the
 //! members' volumes if that is lost. So `spec.follow` cannot overwrite a history, and its removal
-//! cannot begin one.
+//! cannot begin one. An ensemble whose own history was deleted is new again.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -10,7 +10,8 @@ use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::standby::{FollowSpec, FollowState, FollowStatus, zxid_in};
 use crate::membership::ServerId;
 use crate::observed::standby::{FOLLOWING, Follow, is_standby_file};
-use crate::observed::{Answer, Member, Observed, State};
+use crate::observed::{Answer, Instance, Member, Observed, Outgoing, State};
+use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
 
 impl Cluster {
@@ -32,35 +33,72 @@ impl Observed {
         recorded: Option<&FollowStatus>,
         marks: &[&str],
     ) {
-        let begins = spec.is_some() && self.initial.is_none() && self.members.is_empty();
         let mut record = recorded.cloned().unwrap_or_default();
         if let Some(zxid) = marks.iter().find(|it| **it != FOLLOWING) {
             (record.state, record.zxid) = (FollowState::Promoted, Some((*zxid).into()));
+            // A new site on these volumes may well have another home than the one that they have
+            // left: after a second disaster, its Secret even has the same name.
+            let is_site = spec.is_some_and(|it| it.secret_name.is_some());
+            record.detached |= is_site && recorded.is_none() && self.claims_of.is_some();
         }
-        if !record.is_standby() {
+        record.detached |= !record.is_standby() && spec.is_none();
+        let is_known = recorded.is_some() || !marks.is_empty();
+        let is_kept = !record.is_standby() || is_known && !self.was_led();
+        self.follow = is_kept.then(|| Follow::of(record));
+        let has_no_data = |it: &Member| !self.was_led() && it.instance == Instance::New;
+        let is_new = self.initial.is_none() && self.members.is_empty() && self.follow.is_none();
+        if spec.is_some() && is_new && !self.was_led()
+            || self.must_not_lead(spec) && self.members.values().all(has_no_data)
+        {
+            (self.remembered, self.follow) = (None, Some(Follow::default()));
+        }
+        match (&mut self.follow, spec) {
             // It has a history, even before its first leader.
-            self.remembered = self.remembered.take().or(self.initial.clone());
-        } else if self.was_led() || !(begins || recorded.is_some() || !marks.is_empty()) {
-            return;
-        } else if let Some(spec) = spec.filter(|it| it.servers != record.servers) {
-            (record.servers, record.source_zxid) = (spec.servers.clone(), None);
+            (Some(Follow { record, .. }), _) if !record.is_standby() => {
+                self.remembered = self.remembered.take().or(self.initial.clone());
+            }
+            (Some(Follow { record, .. }), Some(spec)) => {
+                record.secret_name.clone_from(&spec.secret_name);
+                if spec.servers != record.servers {
+                    (record.servers, record.source_zxid) = (spec.servers.clone(), None);
+                }
+            }
+            _ => {}
         }
-        self.follow = Some(Follow {
-            record,
-            ..Follow::default()
-        });
     }
 
-    /// Records the home of a site.
+    /// Records the home of a site. Members whose ids it no longer offers make way for new ones.
+    /// They stay while they may have the best copy: home may have begun anew, with an empty tree.
     pub(crate) fn set_home(&mut self, cluster: &Cluster) {
         if let Some(follow) = &mut self.follow {
             follow.record.home.clone_from(&cluster.home);
+        }
+        if self.home().is_some() && safety::confirmed(self).is_ok() {
+            let ids = self.ids_for_members(cluster.follow.as_ref());
+            for (id, member) in &mut self.members {
+                if !ids.contains(&id.0) {
+                    member.outgoing.get_or_insert(Outgoing::Requested);
+                }
+            }
+        }
+    }
+
+    /// A standby's member reads its source's servers only when it starts. So a stale file calls for
+    /// a restart, as an edit of the template does.
+    pub(crate) fn outdate_stale_standbys(&mut self) {
+        if self.standby().is_none() {
+            return;
+        }
+        for (_, member) in &mut self.members {
+            if member.stale_file {
+                (member.template_hash, member.manifest_hash) = (None, Some(String::new()));
+            }
         }
     }
 
     /// Takes the answers of the source's voters.
     pub fn set_source(&mut self, answers: &[Answer]) {
-        let (own, now) = (self.positions().max(), self.recovery.now);
+        let (own, now) = (self.best_copy().map(|(zxid, _)| zxid), self.recovery.now);
         let is_served = self.members.values().any(Member::serves);
         let Some(Follow {
             record,

@@ -3,10 +3,6 @@
 use std::fmt;
 
 use crate::advice::{Advice, Cause, Remedy};
-use crate::observed::Observed;
-use crate::plan::{Reason, Verdict};
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
 
 /// Why a site waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,8 +13,9 @@ pub enum SiteWait {
     Home,
     /// Home allows only this many members.
     TooFewIds(usize),
-    /// The manifest is a site's, and so has no voters. But the volumes have a history of their own.
-    OwnHistory,
+    /// The manifest says to follow, but the volumes have a history of their own. With the
+    /// ensemble's namespace and name.
+    OwnHistory(String, String),
 }
 
 impl SiteWait {
@@ -27,7 +24,7 @@ impl SiteWait {
             Self::NoSecret(..) => "SiteNeedsSecret",
             Self::Home => "NotFollowing",
             Self::TooFewIds(_) => "NoFreeServerId",
-            Self::OwnHistory => "HasOwnHistory",
+            Self::OwnHistory(..) => HAS_OWN_HISTORY,
         }
     }
 
@@ -41,8 +38,15 @@ impl SiteWait {
                 let finding = format!("home allows {most} members, by the site's maxMembers there");
                 Advice::new(Cause::NoFreeId, finding).offer(&[Remedy::CorrectSpec])
             }
-            Self::OwnHistory => Advice::new(Cause::InProgress, "spec.follow has no effect here")
-                .offer(&[Remedy::Wait]),
+            Self::OwnHistory(namespace, name) => {
+                let finding = format!(
+                    "{OWN_HISTORY}. To keep that data, remove spec.follow. To follow, delete it: kubectl -n {namespace} delete pvc -l zookeeper.ensemble.dev/ensemble={name},zookeeper.ensemble.dev/id (with local, the folders member-*)"
+                );
+                Advice {
+                    remedies: vec![Remedy::ResolveConflict],
+                    ..Advice::new(Cause::Conflict, finding)
+                }
+            }
         }
     }
 }
@@ -56,22 +60,5 @@ impl fmt::Display for SiteWait {
     }
 }
 
-/// The members that fit run, and the plan says why there are no more.
-pub(super) fn has_room(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let ids = observed.home().and_then(|it| zoo::site::ids(&it.ids));
-    match ids.map(|it| it.len()) {
-        Some(most) if most < cluster.voters.replicas + cluster.observers.replicas => {
-            Verdict::Wait(Reason::Site(SiteWait::TooFewIds(most)))
-        }
-        _ => Verdict::Pass,
-    }
-}
-
-/// Keeps an ensemble that has lost its status from removing its voters. The status of this pass
-/// shows that it is no standby.
-pub(in crate::plan) fn has_voters(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
-    match cluster.voters.replicas {
-        0 => Verdict::Wait(Reason::Site(SiteWait::OwnHistory)),
-        _ => Verdict::Pass,
-    }
-}
+pub(crate) const HAS_OWN_HISTORY: &str = "HasOwnHistory";
+pub(crate) const OWN_HISTORY: &str = "spec.follow is set, but the volumes have a history of their own, so no member may run: it would accept writes that the source never gets";

@@ -1,5 +1,6 @@
 //! The record and the conditions of a standby.
 
+use super::site::{HAS_OWN_HISTORY, OWN_HISTORY};
 use super::{approval, refusal};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::standby::{FollowState, FollowStatus, LATEST, PROMOTION_REFUSED};
@@ -19,9 +20,19 @@ pub(crate) fn record(
     let Some(record) = status.follow.as_mut().filter(|it| it.is_standby()) else {
         return;
     };
+    // It may have had a history of its own, whose volumes are gone.
+    status.membership = None;
     if plan.next == Some(Step::PromoteStandby) {
         record.state = FollowState::Promoted;
         status.membership.clone_from(&status.initial);
+        // Only a voter can lead, and the others are truncated to the leader's history. So an
+        // observer that is ahead votes at first. The rules for a surplus voter then take that back.
+        if let (Some(first), Some((_, id))) = (&mut status.membership, observed.best_copy())
+            && !first.voters.contains(&id.0)
+        {
+            first.observers.retain(|it| *it != id.0);
+            first.voters.push(id.0);
+        }
     }
     // A forgotten field must not turn the next break in the network into a second history.
     let approval = approval(cluster).cloned();
@@ -41,15 +52,10 @@ pub(crate) fn drop_progress(record: &mut FollowStatus) {
 pub(crate) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Finding>) {
     let mut add =
         |kind, holds, reason, words: &str| facts.push((kind, holds, reason, words.into()));
+    if observed.must_not_lead(cluster.follow.as_ref()) {
+        add(IGNORED, true, HAS_OWN_HISTORY, OWN_HISTORY);
+    }
     let Some(follow) = &observed.follow else {
-        if cluster.follow.is_some() {
-            add(
-                IGNORED,
-                true,
-                "HasOwnHistory",
-                "spec.follow has no effect on an ensemble with data of its own; remove it, or create a new ensemble",
-            );
-        }
         return;
     };
     let record = &follow.record;

@@ -162,6 +162,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         secret_problem: None,
         sites: spec.sites.clone(),
         site_ids: Default::default(),
+        former_site_ids: Vec::new(),
         aliases: spec.aliases.clone(),
         take_over,
         recover_from: spec.repair.recover_from.clone(),

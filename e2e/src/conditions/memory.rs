@@ -9,10 +9,11 @@ use anyhow::{Context, Result};
 
 /// The cgroup of one server. The lab's janitor finds it by its name, and removes it.
 #[derive(Debug)]
-pub(crate) struct MemoryLimit(PathBuf);
+pub struct MemoryLimit(PathBuf);
 
 impl MemoryLimit {
-    pub(crate) fn new(lab_namespace: &str, mib: u32) -> Result<Self> {
+    /// Makes the cgroup, which has no process yet.
+    pub fn new(lab_namespace: &str, mib: u32) -> Result<Self> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let name = format!("{lab_namespace}-{}", NEXT.fetch_add(1, Ordering::Relaxed));
         let root = Path::new("/sys/fs/cgroup");
@@ -34,6 +35,11 @@ impl MemoryLimit {
             write(&group.join(swap), "0")?;
         }
         Ok(Self(group))
+    }
+
+    /// Puts a running process under the limit. What it has taken until then is not counted.
+    pub fn admit(self, pid: u32) -> Result<()> {
+        write(&self.0.join("cgroup.procs"), &pid.to_string())
     }
 
     /// The words to put before a command to run it under the limit.

@@ -19,7 +19,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::tools;
 pub use link::SlowLink;
-pub(crate) use memory::MemoryLimit;
+pub use memory::MemoryLimit;
 
 /// What the servers have to live with. `None` leaves something as the machine has it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

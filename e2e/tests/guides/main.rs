@@ -17,6 +17,7 @@ mod znodes;
 mod applications;
 mod backup;
 mod command_line;
+mod failover;
 mod install;
 mod kubernetes;
 mod local;

@@ -60,6 +60,30 @@ fn an_idle_link_stays_and_kazoo_reads_while_it_is_cut() -> Result<()> {
 }
 
 #[test]
+fn under_a_burst_that_the_link_cannot_carry_readers_read_and_the_dead_lose_their_locks()
+-> Result<()> {
+    needs::long()?;
+    let python = tools::python()?;
+    with_pair("a site behind a burst", observers(2), |pair| {
+        let (home, site) = (pair.home.at_rest()?, pair.site.at_rest()?);
+        pair.set_link("regions,mbit=1")?;
+        let addresses = [home[0], site[0], site[1]].map(|it| it.to_string());
+        let output = Command::new(python)
+            .args(["-c", BURST])
+            .args(addresses)
+            .output()?;
+        ensure!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        say(String::from_utf8(output.stdout)?);
+        pair.set_link(REGIONS)?;
+        pair.wait_state("InSync")
+    })
+}
+
+#[test]
 fn a_narrow_or_cut_link_spares_home_and_fires_one_alert() -> Result<()> {
     needs::long()?;
     // There is no network in a lab.
@@ -160,4 +184,35 @@ for state in ["CONNECTED", "CONNECTED_RO", "CONNECTED"]:
     print(state, zk.get("/kept")[0].decode())
 assert zk.client_id == session
 zk.stop()
+"#;
+/// The burst takes the link for two minutes. Whatever waits for it fails by the limit of 30 s, and
+/// the times below that are only reported.
+const BURST: &str = r#"
+import os, subprocess, sys, time
+from kazoo.client import KazooClient
+home, *site = sys.argv[1:]
+def client(address, **more):
+    zk = KazooClient(address, timeout=10, **more)
+    zk.start(30)
+    return zk
+writer, reader = client(home), client(site[0], read_only=True)
+writer.create("/blob")
+hold = "import sys, kazoo.client as k; z = k.KazooClient(sys.argv[1], timeout=10); z.start(); z.create('/lock-', ephemeral=True, sequence=True); print(flush=True); input()"
+holders = [subprocess.Popen([sys.executable, "-c", hold, it], stdin=-1, stdout=-1) for it in site]
+for holder in holders: holder.stdout.readline()
+locks = lambda: [it for it in writer.get_children("/") if it.startswith("lock-")]
+writer.sync("/")
+assert len(locks()) == 2
+for _ in range(80): writer.set_async("/blob", os.urandom(100_000))
+for holder in holders: holder.kill()
+died, freed, waits = time.time(), None, []
+while time.time() < died + 30:
+    began = time.time()
+    reader.retry(reader.exists, "/") if len(waits) % 2 else client(site[1], read_only=True).exists("/")
+    waits.append(time.time() - began)
+    freed = freed or (None if locks() else time.time() - died)
+    time.sleep(0.5)
+assert freed and reader.client_state == "CONNECTED_RO" and len(waits) > 10, (freed, waits)
+print(f"the longest wait of a reader: {max(waits):.1f} s; locks with a timeout of 10 s are free after {freed:.1f} s", flush=True)
+os._exit(0)
 "#;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use node_core::replica::acl::DigestScheme;
 use parking_lot::Mutex;
 use sasl::Acceptor;
+use zoo::server_list::is_member_key;
 
 use super::access::{SUPER_DIGEST, clients, jaas, secret};
 use super::image::Setup;
@@ -77,6 +78,9 @@ impl Current {
         if let Some(setup) = Setup::of_this_process()? {
             entries = setup.around(entries);
         }
+        // Each member's line would count as an unknown key, and cost a search for the typo. With a
+        // hundred observers, that takes half of an idle leader's CPU.
+        entries.retain(|entry| !is_member_key(&entry.key));
         let (mut values, mut new) = (Values::new(zoo_cfg, entries), self.clone());
         // Mistakes in other keys matter only at the next start.
         values.problems.clear();

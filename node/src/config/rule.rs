@@ -75,13 +75,7 @@ pub(super) fn known(key: &Key, value: &str) -> Verdict {
 /// Judges a key that is not in the table. `is_set` tells if the file has a known key. The value may
 /// be a secret.
 pub(super) fn unknown(name: &str, value: &str, is_set: impl Fn(&str) -> bool) -> Verdict {
-    let family = keys::find_family(name);
-    // The search for a typo is slow. A running server judges its file every second, and that has a
-    // line for each member.
-    let may_be_typo = !matches!(family, Some(Support::Used));
-    let near = may_be_typo
-        .then(|| keys::find(keys::nearest(name)?))
-        .flatten();
+    let near = keys::nearest(name).and_then(keys::find);
     let meant = near.map(|near| format!("; did you mean {}?", near.name));
     let hint = hint(name) + &meant.unwrap_or_default();
     let missed = near.filter(|near| {
@@ -89,7 +83,7 @@ pub(super) fn unknown(name: &str, value: &str, is_set: impl Fn(&str) -> bool) ->
             && !value.eq_ignore_ascii_case(near.default)
             && asks_for_protection(near, value)
     });
-    match (family, missed) {
+    match (keys::find_family(name), missed) {
         (Some(Support::Used), _) => Verdict::Fine,
         (Some(Support::Meaningless(why)), _) => meaningless(name, why),
         (Some(Support::Refused), Some(near)) => Verdict::Refusal(

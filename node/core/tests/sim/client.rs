@@ -111,7 +111,8 @@ impl Client {
 
     /// True if it was answered so recently that its session must still be alive.
     fn is_answered(&self, now: u64) -> bool {
-        self.is_open && now - self.answered_at < max_wait_ms(self.timeout_ms)
+        // Read-only mode promises no session: its server may be cut off, and has told the client.
+        self.may_write() && now - self.answered_at < max_wait_ms(self.timeout_ms)
     }
 
     pub(crate) fn is_open(&self) -> bool {

@@ -3,7 +3,7 @@
 //!
 //! - A client that accepts old data connects and reads within [`READ_MS`], at any time.
 //! - The lock of a client that has died is free within twice its timeout.
-//! - No session ends while its client is answered.
+//! - No session ends while its client is answered, except in read-only mode.
 //! - Home elects no leader for the site's sake.
 
 use bytes::Bytes;

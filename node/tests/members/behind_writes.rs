@@ -101,7 +101,6 @@ fn reads_between_writes_may_grow_by_megabytes_but_not_by_a_gigabyte() {
 
 /// Requests that wait in memory have a limit, so the rest must wait in the socket.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn reads_with_long_paths_do_not_wait_in_memory() {
     const TIMES: usize = 90;
     let ensemble = Ensemble::start(1);
@@ -168,7 +167,6 @@ fn reads_behind_a_write_are_answered_though_their_node_has_grown() {
 
 /// Nobody else is served while they are answered.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn reads_behind_many_writes_do_not_block_others_though_their_node_has_grown() {
     alone(|| {
         const CLIENTS: usize = 300;

@@ -3,7 +3,7 @@
 use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble};
-use crate::leader_changes::metric;
+use crate::readings::metric;
 
 fn set_often(client: &mut Client, times: usize) {
     let set = Request::SetData {

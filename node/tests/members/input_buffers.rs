@@ -9,8 +9,8 @@ use bytes::{BufMut, BytesMut};
 use node_core::proto::client::{OpCode, Request, write_frame};
 
 use crate::ensemble::{Ensemble, TIMEOUT, wait};
-use crate::memory::outstanding;
 use crate::own_process::{alone, bytes_of};
+use crate::readings::outstanding;
 use crate::requests::create;
 use crate::time::pace;
 
@@ -60,7 +60,6 @@ fn large_nonsense() -> BytesMut {
 /// Both get into one buffer while answers are unread.
 /// The disk hangs in place of the costly writes with which a client can delay commits.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn a_small_write_does_not_keep_the_buffer_of_the_request_behind_it() {
     alone(|| {
         let ensemble = Ensemble::start_with(1, SETTINGS);

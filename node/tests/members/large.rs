@@ -2,48 +2,12 @@
 
 use std::io::ErrorKind;
 
-use node_core::proto::client::{CreateRequest, OpCode, Request, SetWatches};
+use node_core::proto::client::{Request, SetWatches};
 use node_core::proto::code::ErrorCode;
-use node_core::proto::data::AclList;
 use node_core::zxid::Zxid;
 
-use crate::ensemble::{Client, Ensemble};
-
-fn ephemeral(n: impl std::fmt::Display) -> Request {
-    Request::Create(CreateRequest {
-        op: OpCode::Create,
-        path: format!("/{n}"),
-        data: None,
-        acl: AclList::open(),
-        flags: 1,
-        ttl: -1,
-    })
-}
-
-/// The `nth` of several clients with this many ephemeral nodes each.
-pub(crate) fn owner(ensemble: &Ensemble, nth: usize, nodes: usize) -> Client {
-    let mut client = ensemble.client(1);
-    let creates = (nth * nodes..(nth + 1) * nodes).map(ephemeral);
-    assert_eq!(
-        pipeline(&mut client, &[Request::Multi(creates.collect())]),
-        [0]
-    );
-    assert!(client.exists(&format!("/{}", nth * nodes)).unwrap());
-    client
-}
-
-/// A short request with a short answer, for which the server looks at all nodes of an [`owner`].
-pub(crate) fn search() -> Request {
-    Request::GetEphemerals {
-        prefix: Some("/none".into()),
-    }
-}
-
-/// Sends all requests before it reads an answer. Returns their error codes.
-fn pipeline(client: &mut Client, all: &[Request]) -> Vec<i32> {
-    all.iter().for_each(|request| client.send(request).unwrap());
-    all.iter().map(|_| client.answer().unwrap()).collect()
-}
+use crate::ensemble::Ensemble;
+use crate::requests::{ephemeral, owner, pipeline};
 
 #[track_caller]
 fn check_reached(ensemble: &Ensemble, limit: &str, times: usize) {
@@ -85,22 +49,6 @@ fn a_session_may_have_12_000_locks() {
     let mut client = owner(&ensemble, 0, 12_000);
     assert_eq!(pipeline(&mut client, &[Request::CloseSession]), [0]);
     assert!(!ensemble.client(1).exists("/11999").unwrap());
-}
-
-#[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
-fn the_limit_on_ephemeral_nodes_grows_with_jute_maxbuffer_unless_it_is_set() {
-    for (settings, megabytes) in [
-        ("", 25),
-        ("jute.maxbuffer=13600000\n", 27),
-        ("jute.maxbuffer=13600000\nephemeralLimitInKb=2048\n", 2),
-    ] {
-        let ensemble = Ensemble::start_with(1, settings);
-        let mut client = ensemble.client(1);
-        let long = |n| ephemeral(format!("{n}{}", "x".repeat(1_000_000)));
-        let refused = (0..30).position(|n| pipeline(&mut client, &[long(n)]) != [0]);
-        assert_eq!(refused, Some(megabytes));
-    }
 }
 
 #[test]

@@ -4,18 +4,7 @@ use node::storage::simulated::Faults;
 use zoo::answers::Srvr;
 
 use crate::ensemble::{Ensemble, wait};
-
-/// The value of a series, which must be there.
-pub(crate) fn metric(ensemble: &Ensemble, id: usize, series: &str) -> f64 {
-    let text = ensemble.metrics(id);
-    let value = text
-        .lines()
-        .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
-    value
-        .unwrap_or_else(|| panic!("no {series} in {text}"))
-        .parse()
-        .unwrap()
-}
+use crate::readings::metric;
 
 /// The reasons that a member has counted.
 fn changes(ensemble: &Ensemble, id: usize) -> Vec<String> {

@@ -7,19 +7,12 @@ use node_core::limits;
 use node_core::proto::client::multi::{MultiResult, read_results};
 use node_core::proto::client::{CreateRequest, OpCode, Request, SetWatches};
 use node_core::proto::code::ErrorCode;
-use node_core::proto::data::{Acl, AclList, Id};
+use node_core::proto::data::AclList;
 
 use crate::ensemble::{Client, Ensemble, wait};
-use crate::large::{owner, search};
-use crate::memory::outstanding;
-use crate::own_process::{CpuTimes, alone};
+use crate::readings::wait_until_counted;
+use crate::requests::{entry, owner, search};
 use crate::time::outlast;
-
-fn entry(perms: i32, scheme: &str) -> Acl {
-    let (scheme, id) = (scheme.into(), "10.0.0.1".into());
-    let id = Id { scheme, id };
-    Acl { perms, id }
-}
 
 fn create_with(client: &mut Client, acl: AclList) -> i32 {
     let create = Request::Create(CreateRequest {
@@ -256,17 +249,6 @@ fn writes_that_nobody_can_read_leave_room_for_others() {
     ensemble.disk(1).set_faults(|faults| faults.hangs = false);
 }
 
-fn create(path: String) -> Request {
-    Request::Create(CreateRequest {
-        op: OpCode::Create,
-        path,
-        data: None,
-        acl: AclList::open(),
-        flags: 0,
-        ttl: -1,
-    })
-}
-
 /// A search takes longer the more nodes there are. A short frame asks for it, and thousands can
 /// arrive at once.
 #[test]
@@ -285,24 +267,6 @@ fn clients_that_search_many_nodes_again_and_again_do_not_block_others() {
     // Each answer has a length, a header and an empty list.
     let is_done = |one: &Client| one.unread_bytes() == TIMES as u64 * 24;
     assert!(!owners.iter().any(is_done), "it had to wait");
-}
-
-/// Answers are of no use to a client that has long given up its server.
-#[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
-fn the_first_of_many_answers_arrives_long_before_the_last() {
-    alone(|| {
-        const TIMES: usize = 3_000;
-        let ensemble = Ensemble::start(1);
-        let mut client = owner(&ensemble, 0, 1_000);
-        let begin = CpuTimes::now();
-        client.send_often(&search(), TIMES).unwrap();
-        assert_eq!(client.answer().unwrap(), 0);
-        let first = begin.busiest();
-        (1..TIMES).for_each(|_| assert_eq!(client.answer().unwrap(), 0));
-        let all = begin.busiest();
-        assert!(first < all / 4, "{first:?} of {all:?}");
-    });
 }
 
 /// A client that does one thing after the other reads nothing while it writes.
@@ -328,42 +292,6 @@ fn a_client_with_unread_answers_can_write_a_request_of_full_length() {
     }
     client.send(&data("/b")).unwrap();
     (0..21).for_each(|_| assert_eq!(client.answer().unwrap(), 0));
-}
-
-/// Each request goes to the leader with the identities of its client.
-#[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
-fn many_writes_with_long_identities_do_not_cost_a_follower_its_leader() {
-    let ensemble = Ensemble::start(3);
-    let leader = ensemble.leader().unwrap();
-    let follower = leader % 3 + 1;
-    let mut modest = ensemble.client(follower);
-    assert_eq!(modest.create("/a").unwrap(), 0);
-    let mut clients: Vec<Client> = (0..20).map(|_| ensemble.client(follower)).collect();
-    for client in &mut clients {
-        for n in 1..limits::IDENTITIES {
-            let name = format!("{n}{}:x", "y".repeat(limits::CREDENTIAL_BYTES - 10));
-            assert_eq!(client.authenticate(name.into()).unwrap(), 0);
-        }
-    }
-    let set = Request::SetData {
-        path: "/a".into(),
-        data: None,
-        version: -1,
-    };
-    for client in &mut clients {
-        client
-            .send_often(&set, limits::CONNECTION_OUTSTANDING)
-            .unwrap();
-    }
-    for client in &mut clients {
-        for n in 0..limits::CONNECTION_OUTSTANDING {
-            assert_eq!(client.answer().unwrap(), 0);
-            // On a busy machine, this takes longer than a silent session lives.
-            assert!(n % 200 != 0 || modest.exists("/a").unwrap());
-        }
-    }
-    assert_eq!(modest.create("/b").unwrap(), 0);
 }
 
 #[test]
@@ -394,52 +322,6 @@ fn the_watches_of_a_closed_connection_are_removed_in_parts() {
     wait("nothing is left", || left() == 0);
 }
 
-/// Requests that wait for their commits have a limit, with some more room for each connection's
-/// first.
-#[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
-fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
-    const TIMES: usize = 200;
-    let ensemble = Ensemble::start(1);
-    let mut others: Vec<Client> = (0..55).map(|_| ensemble.client(1)).collect();
-    // Its connection ends with this timeout, for which the test waits.
-    let mut client = ensemble.client_for(1, 15_000);
-    for n in 1..limits::IDENTITIES {
-        let name = format!("{n}{}:x", "y".repeat(limits::CREDENTIAL_BYTES - 40));
-        assert_eq!(client.authenticate(name.into()).unwrap(), 0);
-    }
-    ensemble.disk(1).fill(100);
-    for n in 0..TIMES {
-        let mut creates: Vec<_> = (0..8).map(|part| create(format!("/{n}-{part}"))).collect();
-        for request in &mut creates {
-            if let Request::Create(create) = request {
-                create.acl = vec![entry(31, "auth")].into();
-            }
-        }
-        if client.send(&Request::Multi(creates)).is_err() {
-            break;
-        }
-    }
-    wait("the limit is near", || outstanding(&ensemble) >= 56);
-    for other in &mut others {
-        let _may_be_closed = other.send(&Request::SetData {
-            path: "/".into(),
-            data: Some(vec![7; 1_000_000].into()),
-            version: -1,
-        });
-    }
-    assert!(client.answer().is_err(), "the server takes no more");
-    assert!(ensemble.all_live(), "the server has ended");
-    ensemble.disk(1).set_faults(|faults| faults.capacity = None);
-    ensemble.wait_until_serving(1);
-    assert_eq!(ensemble.client(1).create("/later").unwrap(), 0);
-}
-
-fn wait_until_counted(ensemble: &Ensemble, limit: &str, times: usize) {
-    let line = format!("{{limit=\"{limit}\"}} {times}\n");
-    wait(&line, || ensemble.metrics(1).contains(&line));
-}
-
 #[test]
 fn requests_that_are_too_long_are_counted() {
     let ensemble = Ensemble::start_with(1, "jute.maxbuffer=2000\n");
@@ -449,23 +331,6 @@ fn requests_that_are_too_long_are_counted() {
     let mut client = ensemble.client(1);
     client.send_body(OpCode::SetData, &[0; 3_000]).unwrap();
     wait_until_counted(&ensemble, "request", 2);
-}
-
-#[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
-fn a_client_that_reads_no_events_is_counted() {
-    let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=1000\n");
-    let (mut deaf, mut writer) = (ensemble.client_for(1, 40_000), ensemble.client(1));
-    let (path, mode) = ("/".to_owned(), 1);
-    deaf.send(&Request::AddWatch { path, mode }).unwrap();
-    assert_eq!(deaf.answer().unwrap(), 0);
-    let name = "x".repeat(900_000);
-    for n in 0..limits::OUTBOX_CLOSE_BYTES / name.len() + 20 {
-        assert_eq!(writer.create(&format!("/{n}{name}")).unwrap(), 0);
-        // On a busy machine, it would be closed for its silence first.
-        let _fails_once_closed = deaf.send(&Request::Ping);
-    }
-    wait_until_counted(&ensemble, "unread", 1);
 }
 
 #[test]

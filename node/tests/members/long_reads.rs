@@ -7,7 +7,7 @@ use node_core::proto::client::multi::{MultiResult, read_results};
 use node_core::proto::data::Stat;
 
 use crate::ensemble::{Client, Ensemble, wait};
-use crate::leader_changes::metric;
+use crate::readings::metric;
 use crate::requests::create;
 
 const CLOSED_FOR_MEMORY: &str = "zookeeper_node_limits_reached_total{limit=\"memory\"}";
@@ -49,7 +49,6 @@ fn next_list(client: &mut Client) -> (usize, usize) {
 
 /// ClickHouse lists the whole log of a table before it starts to replicate.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn a_log_of_220_001_entries_is_listed_alone_and_in_a_multi_read() {
     let ensemble = with_children("", 220_001, 14);
     let mut client = ensemble.client(1);
@@ -98,7 +97,6 @@ fn a_list_of_20_mb_shows_exactly_the_changes_whose_events_came_before_it() {
 }
 
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn clients_that_ask_for_more_than_their_memory_are_served_if_they_read_and_closed_if_not() {
     let ensemble = with_children("clientMemoryLimitInMb=32\n", 750, 20_000);
     let ask = |_| {

@@ -10,18 +10,9 @@ use node_core::proto::data::{Acl, Id};
 use node_core::proto::txn::Txn;
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::readings::{number_after, outstanding};
 use crate::requests::create;
 use crate::time::wait_until_steady;
-
-fn number_after(text: &str, name: &str) -> Option<usize> {
-    text.lines()
-        .find_map(|line| line.split_once(name)?.1.trim().parse().ok())
-}
-
-/// The number of writes that wait for their commits on server 1.
-pub(crate) fn outstanding(ensemble: &Ensemble) -> usize {
-    number_after(&ensemble.ask(1, "mntr"), "zk_outstanding_requests").unwrap()
-}
 
 /// The same, once it has stopped growing.
 pub(crate) fn settled_outstanding(ensemble: &Ensemble) -> usize {

@@ -7,7 +7,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::zxid::ServerId;
 
 use crate::ensemble::{Client, wait};
-use crate::leader_changes::metric;
+use crate::readings::metric;
 use crate::shipping::{ask, start, superuser};
 
 fn move_to(client: &mut Client, to: usize) -> Result<Option<String>, ErrorCode> {

@@ -5,14 +5,12 @@ use std::time::Duration;
 use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble};
-use crate::large::{owner, search};
-use crate::requests::create;
+use crate::requests::{create, owner, search};
 use crate::time::outlast;
 
 /// Each request takes about half a round. So one client could slip in after each of the others,
 /// without ever waiting in line.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn clients_whose_requests_take_long_are_all_served() {
     let ensemble = Ensemble::start_on(2, 1);
     let mut clients: Vec<Client> = (0..7).map(|n| owner(&ensemble, n, 10_000)).collect();

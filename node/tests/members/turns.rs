@@ -9,8 +9,9 @@ use node_core::limits;
 use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::{Acl, AclList, Id, perms};
 
+use crate::cpu_times::CpuTimes;
 use crate::ensemble::{Client, Ensemble, wait};
-use crate::own_process::{CpuTimes, alone};
+use crate::own_process::alone;
 use crate::requests::create;
 use crate::time::pace;
 
@@ -33,7 +34,6 @@ pub(crate) fn slowest_answer(client: &mut Client, time: Duration) -> Duration {
 
 /// There is always more to read from its socket.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn a_client_that_never_stops_sending_lets_others_have_their_turn() {
     alone(|| {
         let ensemble = Ensemble::start(1);
@@ -63,7 +63,6 @@ fn a_client_that_never_stops_sending_lets_others_have_their_turn() {
 /// Each check compares every entry of the list with every identity of the client, and these have a
 /// long common beginning.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn reads_of_a_node_with_a_long_acl_do_not_block_others() {
     alone(|| {
         const CLIENTS: usize = 20;
@@ -141,7 +140,6 @@ fn costly_write() -> Request {
 }
 
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn small_writes_with_costly_events_do_not_block_others() {
     alone(|| {
         let ensemble = Ensemble::start_with(1, "skipACL=no\n");
@@ -156,7 +154,6 @@ fn small_writes_with_costly_events_do_not_block_others() {
 /// Clients of other servers would go on writing, and all of that would wait in this server's
 /// memory.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn watchers_do_not_keep_a_server_far_behind_its_commits() {
     alone(|| {
         let ensemble = Ensemble::start_with(1, "skipACL=no\n");
@@ -171,7 +168,6 @@ fn watchers_do_not_keep_a_server_far_behind_its_commits() {
 
 /// Some transactions always wait to be applied, and there is always a message for the driver.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn a_server_that_is_always_a_little_behind_ends_sessions() {
     let mut ensemble = Ensemble::start_on(4, 1);
     ensemble.stop(1);
@@ -275,7 +271,6 @@ fn a_small_write_does_not_wait_for_every_client_with_a_costly_write() {
 /// Any `multiRead` may be costly. If only one went on for each turn of all other clients, the waits
 /// would multiply.
 #[test]
-#[ignore = "it takes whole cores, so the part floods runs it"]
 fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
     const BUSY: usize = 40;
     const MODEST: usize = 100;

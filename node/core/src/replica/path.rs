@@ -1,5 +1,7 @@
 //! Validates and splits the paths of znodes (docs/reference/protocol.md §2.1).
 
+use std::fmt::Write;
+
 use crate::proto::code::ErrorCode;
 
 /// The parent of the server's own nodes.
@@ -53,7 +55,9 @@ pub fn is_special(path: &str) -> bool {
 /// here, as in snapshots. A path without a slash has no parent.
 #[must_use]
 pub fn split(path: &str) -> Option<(&str, &str)> {
-    path.rsplit_once('/')
+    // Names are short, and `rsplit_once` takes longer to set up its search.
+    let slash = path.bytes().rposition(|byte| byte == b'/')?;
+    Some((&path[..slash], &path[slash + 1..]))
 }
 
 /// The parent's path as watchers know it: that of `/a` is `/`.
@@ -63,6 +67,11 @@ pub fn parent(path: &str) -> &str {
         Some(("", _)) | None => "/",
         Some((parent, _)) => parent,
     }
+}
+
+/// The path without its last name, and so with a slash at its end.
+pub(crate) fn folder(path: &str) -> &str {
+    split(path).map_or(path, |(parent, _)| &path[..=parent.len()])
 }
 
 /// True if `path` is `top`, or lies below it.
@@ -89,7 +98,11 @@ pub fn ancestors(path: &str) -> impl Iterator<Item = &str> {
 /// A path with the number that `create` appends for a sequential node.
 #[must_use]
 pub fn with_sequence(path: &str, number: i32) -> String {
-    format!("{path}{number:010}")
+    // With room for the digits and a sign. `format!` would grow the text twice.
+    let mut numbered = String::with_capacity(path.len() + 11);
+    numbered.push_str(path);
+    write!(numbered, "{number:010}").expect("a string takes any text");
+    numbered
 }
 
 fn is_allowed(c: char) -> bool {

@@ -51,7 +51,7 @@ impl Check<'_> {
         if let Owner::Session(_) = owner {
             self.add_ephemeral(&path)?;
         }
-        self.count_extra(path.trim_end_matches(|it| it != '/'), &parent.stat);
+        self.count_extra(path::folder(&path), &parent.stat);
 
         parent.stat.cversion = parent.stat.cversion.wrapping_add(1);
         parent.stat.pzxid = self.stamp.zxid;

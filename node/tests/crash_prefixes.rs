@@ -133,6 +133,10 @@ impl Server {
         }
         self.log.flush()?;
         self.log.mark()?;
+        // The header lags by any number of flushes.
+        if self.log.last().counter().is_multiple_of(3) {
+            self.log.mark_header()?;
+        }
         model.done();
         Ok(())
     }

@@ -191,3 +191,37 @@ fn a_failed_flush_is_fatal_and_never_repeated() {
     );
     assert!(events.recv_timeout(TIMEOUT).is_err(), "the thread is gone");
 }
+
+/// The offset up to which the header of the first file says that it is flushed.
+fn marked(dir: &Path) -> u64 {
+    let file = std::fs::read(dir.join("log.1")).unwrap();
+    u64::from_be_bytes(file[8..16].try_into().unwrap()) & 0xffff_ffff
+}
+
+#[test]
+fn a_flush_leaves_the_header_alone() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut log = TxnLog::open(&Dir::real(dir.path()), LogOptions::default()).unwrap();
+    for zxid in 1..=3 {
+        log.append(Zxid(zxid), &txn(zxid));
+        log.flush().unwrap();
+        assert_eq!(marked(dir.path()), 16);
+    }
+    log.mark_header().unwrap();
+    assert_eq!(marked(dir.path()), 16 + 3 * 53);
+}
+
+#[test]
+fn the_header_of_an_idle_log_covers_all_its_records() {
+    let dir = tempfile::tempdir().unwrap();
+    let (writer, events) = start(dir.path());
+    for zxid in 1..=3 {
+        writer.append(one(zxid));
+        events.recv_timeout(TIMEOUT).unwrap();
+    }
+    let begun = std::time::Instant::now();
+    while marked(dir.path()) != 16 + 3 * 53 {
+        assert!(begun.elapsed() < TIMEOUT, "{}", marked(dir.path()));
+        std::thread::yield_now();
+    }
+}

@@ -128,7 +128,7 @@ fn the_log_writes_and_flushes_a_group_of_records_once() {
     }
     log.flush().unwrap();
     let done = disk.operations() - before;
-    assert_eq!(done, 3, "where they begin, the records, one flush");
+    assert_eq!(done, 2, "the records, and one flush");
     disk.crash(Keep::Nothing);
     let read = LogReader::open(&disk.dir("/d"), Zxid::ZERO).unwrap();
     assert_eq!(read.map(Result::unwrap).count(), 1000);

@@ -23,7 +23,9 @@ use super::watchdog::Watchdog;
 use crate::measure::{Counter, Distribution};
 use node_core::limits;
 
-/// How often to record how far the log was flushed, while there is more to write.
+/// How often the log's header learns how far it is flushed, and how often the marks do while there
+/// is always more to write. A new header with each flush would double the disk's writes. The price
+/// is in docs/internals/storage.md, "The log".
 const MARK_EVERY: Duration = Duration::from_millis(50);
 
 /// A command for the log thread.
@@ -301,35 +303,44 @@ struct Thread<R> {
 
 impl<R: FnMut(LogEvent)> Thread<R> {
     fn run(mut self, commands: &Receiver<Command>) {
-        loop {
-            let mut next = commands.try_recv().ok();
-            if next.is_none() {
-                // No command waits, so the batch is complete.
-                if let Err(error) = self.flush() {
-                    return (self.report)(LogEvent::Fatal(error));
-                }
-                next = commands.try_recv().ok();
-                // While there is always more to do, it is enough to record now and then how far the
-                // log was flushed.
-                if next.is_none() || self.marked.elapsed() >= MARK_EVERY {
-                    if let Err(error) = self.on_disk(|log, _| log.mark()) {
-                        return (self.report)(LogEvent::Fatal(error));
-                    }
-                    self.marked = Instant::now();
-                }
-                if next.is_none() {
-                    next = commands.recv().ok();
-                }
-            }
-            let Some(command) = next else { return };
+        if let Err(error) = self.serve(commands) {
+            (self.report)(LogEvent::Fatal(error));
+        }
+    }
+
+    fn serve(&mut self, commands: &Receiver<Command>) -> Result<(), StorageError> {
+        while let Some(command) = self.next(commands)? {
             let stop = matches!(command, Command::Stop);
-            if let Err(error) = self.carry_out(command) {
-                return (self.report)(LogEvent::Fatal(error));
-            }
+            self.carry_out(command)?;
             if stop {
-                return;
+                break;
             }
         }
+        Ok(())
+    }
+
+    /// Takes the next command. If none waits, the batch is complete, and is flushed first.
+    fn next(&mut self, commands: &Receiver<Command>) -> Result<Option<Command>, StorageError> {
+        if let Ok(command) = commands.try_recv() {
+            return Ok(Some(command));
+        }
+        self.flush()?;
+        if let Ok(command) = commands.try_recv() {
+            return Ok(Some(command));
+        }
+        self.on_disk(|log, _| log.mark())?;
+        let until_mark = MARK_EVERY.saturating_sub(self.marked.elapsed());
+        if let Ok(command) = commands.recv_timeout(until_mark) {
+            return Ok(Some(command));
+        }
+        self.mark()?;
+        Ok(commands.recv().ok())
+    }
+
+    /// Records how far the log was flushed, in the marks and in the file's header.
+    fn mark(&mut self) -> Result<(), StorageError> {
+        self.marked = Instant::now();
+        self.on_disk(|log, _| log.mark_header().and_then(|()| log.mark()))
     }
 
     fn carry_out(&mut self, command: Command) -> Result<(), StorageError> {
@@ -408,6 +419,9 @@ impl<R: FnMut(LogEvent)> Thread<R> {
             self.stats.count(&flush, self.slow);
             if let Some(zxid) = self.unreported.take() {
                 (self.report)(LogEvent::Flushed(zxid));
+            }
+            if self.marked.elapsed() >= MARK_EVERY {
+                self.mark()?;
             }
         }
         Ok(())

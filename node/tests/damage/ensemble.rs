@@ -374,6 +374,8 @@ impl Ensemble {
             && let Some(flush) = running.log.flush()?
         {
             running.log.mark()?;
+            // As if writes were 50 ms apart. With less, damage can pass for a torn flush.
+            running.log.mark_header()?;
             let input = Input::Flushed(flush.through);
             self.queue.push_back((id, Event::Input(input)));
         }

@@ -12,7 +12,7 @@
 //!
 //! If the power fails while several records are being flushed, any of their sectors may be on disk,
 //! so a whole record can follow a broken one. To tell that from damage, the file's header says
-//! where the last flush began. It does so in the field of Apache's `dbid`, which nobody reads.
+//! where a recent flush began. It does so in the field of Apache's `dbid`, which nobody reads.
 
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -54,7 +54,7 @@ pub fn file_header() -> [u8; FILE_HEADER] {
     header
 }
 
-/// Offset of the header's field that says where the last flush began.
+/// Offset of the header's field that says where a recent flush began.
 pub(crate) const BEGIN_MARK_AT: u64 = 8;
 /// Number of its low bits that hold the offset. The others are a checksum.
 const OFFSET_BITS: u32 = 48;
@@ -64,7 +64,7 @@ pub(crate) fn begin_mark(offset: u64) -> [u8; 8] {
     (marks::sum(&offset.to_be_bytes()) << OFFSET_BITS | offset).to_be_bytes()
 }
 
-/// Offset at which the last flush began, if the header holds one. A damaged offset could have had
+/// Offset at which a recent flush began, if the header holds one. A damaged offset could have had
 /// any value, so it is read as `u64::MAX`.
 fn begin_in(header: &[u8]) -> Option<u64> {
     let mark: &[u8; 8] = header.get(8..)?.first_chunk()?;
@@ -143,7 +143,7 @@ pub(crate) struct LogFileReader {
     last: Zxid,
     /// True if the header was cut off, so that there can be no record.
     headless: bool,
-    /// Offset at which the last flush began. Everything before it is on stable storage.
+    /// Offset at which a recent flush began. Everything before it is on stable storage.
     begin: Option<u64>,
 }
 
@@ -336,7 +336,7 @@ impl LogFileReader {
         Ok(Next::End(Ending::Torn { what }))
     }
 
-    /// True if everything from `start` on was flushed together, in the last flush of the file.
+    /// True if everything from `start` on may belong to the last flush of the file.
     fn is_last_flush(&self, start: u64) -> bool {
         self.begin.is_some_and(|begin| start >= begin)
     }

@@ -148,6 +148,17 @@ impl TxnLog {
             .map_or(Ok(()), |marks| may_lag(marks.write()))
     }
 
+    /// Records the same in the header of the current file, likewise without a flush. The next flush
+    /// takes it along, which costs the disk a second write. So the caller chooses how often.
+    pub fn mark_header(&mut self) -> Result<(), StorageError> {
+        if self.failed {
+            return Err(StorageError::LogFailed);
+        }
+        // A file's first flush writes the header itself. With `forceSync=no` there is none.
+        let open = self.file.as_mut().filter(|open| open.published);
+        open.map_or(Ok(()), |open| may_lag(open.mark_begin()))
+    }
+
     /// Writes the marks and the list of ends again if somebody has removed them. On a full disk,
     /// that waits for the next call.
     pub fn restore_notes(&self) -> Result<(), StorageError> {
@@ -363,7 +374,7 @@ impl TxnLog {
                 .insert(OpenFile::create(&self.dir, self.first_waiting)?),
         };
         open.reserve(needed, self.options.preallocate_bytes);
-        if self.options.force_sync {
+        if self.options.force_sync && !open.published {
             open.mark_begin()?;
         }
         open.file

@@ -21,6 +21,8 @@ pub(super) struct OpenFile {
     pub(super) first: Zxid,
     /// Offset of the next record.
     pub(super) position: u64,
+    /// The offset that its header has.
+    marked: u64,
     /// Size including the reserved space.
     size: u64,
     /// End of the zeros that were written into the reserved space.
@@ -44,6 +46,7 @@ impl OpenFile {
             path,
             first,
             position: header,
+            marked: 0,
             size: header,
             zeroed: header,
             published: false,
@@ -79,9 +82,12 @@ impl OpenFile {
         may_lag(written.map_err(StorageError::io("write", &self.path)))
     }
 
-    /// Notes in the header where the next flush begins. After a power failure any part of that
-    /// flush may be on disk, and that is not damage.
+    /// Notes in the header that all records so far are flushed. After a power failure any part of a
+    /// later flush may be on disk, and that is not damage.
     pub(super) fn mark_begin(&mut self) -> Result<(), StorageError> {
+        if self.marked == self.position {
+            return Ok(());
+        }
         self.file
             .write_at(&begin_mark(self.position), BEGIN_MARK_AT)
             .map_err(StorageError::io("write", &self.path))?;
@@ -91,6 +97,7 @@ impl OpenFile {
                 .sync_data()
                 .map_err(StorageError::flush(&self.path))?;
         }
+        self.marked = self.position;
         Ok(())
     }
 

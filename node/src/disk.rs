@@ -21,6 +21,7 @@ use crate::storage::dirs::DataDirs;
 use crate::storage::epoch::{self, EpochFiles};
 use crate::storage::log_writer::{DiskState, LogEvent, LogStats, LogWriter};
 use crate::storage::marks::Marks;
+use crate::storage::snapshot::received::{self, ReceivedFile};
 use crate::storage::store::{self, StoreOptions};
 use crate::storage::txn_log::TxnLog;
 use crate::storage::{StorageError, retention};
@@ -109,6 +110,8 @@ pub struct Disk {
     /// Transactions that the log has not been given yet.
     appends: Vec<Proposal>,
     append_bytes: usize,
+    /// The leader's snapshot that the replica was last replaced by, until it replaces the history.
+    pub(crate) received: Option<ReceivedFile>,
     options: StoreOptions,
     /// Last attempt to write the epoch files, if they still lag behind the marks.
     epochs_behind: Option<Instant>,
@@ -141,6 +144,7 @@ impl Disk {
         } = files;
         let options = store_options(&shared.config, shared.tree_options);
         let storage = &shared.config.storage;
+        received::remove_leftover(dirs.snap_dir())?;
         let log = TxnLog::open(dirs.log_dir(), storage.log_options())?.with_marks(marks.clone())?;
         let to_driver = report.clone();
         let log = LogWriter::start_with_time_limit(
@@ -160,6 +164,7 @@ impl Disk {
             log,
             appends: Vec::new(),
             append_bytes: 0,
+            received: None,
             options,
             epochs_behind: None,
             epochs_unflushed: None,
@@ -275,7 +280,8 @@ impl Disk {
     }
 
     /// Loads the replica from disk again.
-    pub fn reload(&self) -> Result<(), StorageError> {
+    pub fn reload(&mut self) -> Result<(), StorageError> {
+        self.received = None;
         self.shared.free_replica();
         let mut options = self.options.clone();
         options.tree.memory = self.shared.budget().total;

@@ -16,6 +16,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::clients::outbox::Connection;
 use crate::link::Link;
+use crate::storage::snapshot::received::ReceivedFile;
 use crate::storage::snapshot::spool::Spool;
 
 /// A message for the driver.
@@ -80,8 +81,8 @@ pub struct SiteBatch {
 /// A leader's snapshot.
 #[derive(Debug)]
 pub enum Received {
-    /// It is in memory, beside this server's own tree.
-    Loaded(Box<Restored>),
+    /// It is in memory, beside this server's own tree. It may be in a file as well.
+    Loaded(Box<Restored>, Option<ReceivedFile>),
     /// It is on disk, and has this configuration.
     Spooled(Spool, Option<QuorumConfig>),
 }

@@ -13,6 +13,7 @@ use crate::inbox::Message;
 use crate::shared::{ActiveSnapshot, Shared};
 use crate::status::Stage;
 use crate::storage::dirs::DataDirs;
+use crate::storage::snapshot::received::ReceivedFile;
 use crate::storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use crate::storage::{StorageError, log_place};
 
@@ -28,6 +29,7 @@ pub(super) enum Purpose {
 impl Disk {
     pub(super) fn write_in_background(&mut self, purpose: Purpose) {
         let snapshot = self.shared.begin_snapshot();
+        let received = self.received.take_if(|_| purpose == Purpose::Replacement);
         let (dirs, shared, report) = (self.dirs.clone(), self.shared.clone(), self.report.clone());
         let (stats, to_driver) = (self.log.stats().clone(), report.clone());
         let report_full = move |is_full| {
@@ -45,7 +47,10 @@ impl Disk {
                 purpose,
                 overtaken: 0,
             };
-            let result = job.until_done(snapshot, report_full);
+            let result = match received.is_some_and(|file| job.adopt(file, &snapshot)) {
+                true => Ok(Some(snapshot.zxid)),
+                false => job.until_done(snapshot, report_full),
+            };
             let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
             match result {
                 Ok(Some(zxid)) => {
@@ -72,6 +77,20 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
+    /// Finishes a received file in place of this snapshot. Returns false if the tree must be
+    /// written all the same, because it has changed since or the file has failed.
+    fn adopt(&self, file: ReceivedFile, snapshot: &ActiveSnapshot) -> bool {
+        if file.zxid() != snapshot.zxid {
+            return false;
+        }
+        let finished =
+            log_place::renew(self.dirs).and_then(|()| file.finish(self.trailer(snapshot)));
+        if let Err(error) = &finished {
+            tracing::warn!(%error, "cannot keep the leader's snapshot as it has arrived, so this server writes it again");
+        }
+        finished.is_ok()
+    }
+
     /// Returns the zxid of the file, or `None` if the tree was replaced in the meantime. If the
     /// snapshot is to replace the whole history, the server needs it, so this retries while the
     /// disk is full, unless `report_full` returns false.
@@ -131,7 +150,7 @@ impl Job<'_> {
             if done {
                 break;
             }
-            let pauses = unflushed >= limits::SNAPSHOT_STEP_BYTES && !self.is_urgent();
+            let pauses = unflushed >= limits::SNAPSHOT_STEP_BYTES && !self.is_urgent(zxid);
             if pauses || unflushed >= unflushed_max {
                 file.flush()?;
                 if pauses {
@@ -142,16 +161,19 @@ impl Job<'_> {
                 (unflushed, begun) = (0, Instant::now());
             }
         }
-        file.finish(SnapshotTrailer::new(
-            zxid,
-            snapshot.digest,
-            storage.serialize_last_zxid,
-        ))?;
+        file.finish(self.trailer(snapshot))?;
         Ok(true)
     }
 
-    fn is_urgent(&self) -> bool {
+    fn trailer(&self, snapshot: &ActiveSnapshot) -> SnapshotTrailer {
+        let with_last_zxid = self.shared.config.storage.serialize_last_zxid;
+        SnapshotTrailer::new(snapshot.zxid, snapshot.digest, with_last_zxid)
+    }
+
+    fn is_urgent(&self, of: Zxid) -> bool {
+        let last = self.shared.replica.read().last_zxid();
         self.purpose == Purpose::Replacement
+            || last.counter().saturating_sub(of.counter()) > WRITES_WITH_PAUSES
             || self.overtaken > 0
             || self.shared.status.lock().stage != Stage::Running
     }
@@ -172,6 +194,10 @@ fn periodic(result: anyhow::Result<Option<Zxid>>) -> Message {
     }
     Message::Disk(DiskReport::SnapshotEnded(result.is_ok()))
 }
+
+/// A snapshot stops pausing after so many writes. Until it is finished, a start after a crash must
+/// replay them on top of the whole log before them.
+const WRITES_WITH_PAUSES: u32 = 1_000_000;
 
 /// Attempts at a periodic snapshot. A mass delete overtakes some, but each finds a smaller tree and
 /// more room.

@@ -68,13 +68,13 @@ impl Driver {
     ) -> anyhow::Result<()> {
         let is_standby = self.server.member().peer().standby_at().is_some();
         let input = match &*received {
-            Received::Loaded(it)
+            Received::Loaded(it, _)
                 if is_standby
                     && let Some(path) = self.shared.replica.read().tree().lost_in(&it.tree) =>
             {
                 Input::SnapshotLacks { link, path }
             }
-            Received::Loaded(it) => Input::SnapshotReceived {
+            Received::Loaded(it, _) => Input::SnapshotReceived {
                 link,
                 zxid,
                 config: config_in(&it.tree),

@@ -62,12 +62,12 @@ impl Driver {
                 zxid,
                 rest,
                 compare_after,
-            } => self.install(link, zxid, rest, compare_after).await?,
-            Effect::KeepData => {
-                let (shared, report) = (self.shared.clone(), self.report.clone());
-                let open = move || Ok(Disk::open(&shared, &report)?);
-                self.disk = Some(self.wait_for(open).await?);
+                is_fuzzy,
+            } => {
+                self.keep_copy(link, is_fuzzy);
+                self.install(link, zxid, rest, compare_after).await?;
             }
+            Effect::KeepData => self.keep_data().await?,
             Effect::SaveAcceptedEpoch(epoch) => {
                 self.save_on_disk(move |disk| disk.save_accepted(epoch))
                     .await?
@@ -93,6 +93,13 @@ impl Driver {
             Effect::StartOver(zxid) => return self.start_over(zxid).await,
             Effect::Halt(line) => return Err(anyhow!("a rule of the protocol is broken: {line}")),
         }
+        Ok(())
+    }
+
+    async fn keep_data(&mut self) -> anyhow::Result<()> {
+        let (shared, report) = (self.shared.clone(), self.report.clone());
+        let open = move || Ok(Disk::open(&shared, &report)?);
+        self.disk = Some(self.wait_for(open).await?);
         Ok(())
     }
 

@@ -12,6 +12,7 @@ use node_core::proto::quorum::Packet;
 use crate::backlog::BacklogReader;
 use crate::inbox::{Message, Received, Report};
 use crate::link::{CatchUp, Lag, Link};
+use crate::storage::snapshot::received::ReceivedFile;
 
 /// The open connections; see the module.
 pub(super) struct Links {
@@ -112,6 +113,13 @@ impl Links {
     /// Keeps a snapshot until the peer asks to install it.
     pub(super) fn keep_snapshot(&mut self, id: LinkId, received: Box<Received>) {
         self.received.insert(id, received);
+    }
+
+    pub(super) fn take_copy(&mut self, id: LinkId) -> Option<ReceivedFile> {
+        match &mut **self.received.get_mut(&id)? {
+            Received::Loaded(_, copy) => copy.take(),
+            Received::Spooled(..) => None,
+        }
     }
 
     pub(super) fn take_snapshot(&mut self, id: LinkId) -> anyhow::Result<Received> {

@@ -20,6 +20,15 @@ use crate::storage::files::Dir;
 use crate::storage::snapshot::disputed;
 
 impl Driver {
+    /// Gives the disk the file that was written while the snapshot arrived, so that the tree need
+    /// not be written again. A fuzzy one may hold a node twice, and none of our files does.
+    pub(super) fn keep_copy(&mut self, link: LinkId, is_fuzzy: bool) {
+        let copy = self.links.take_copy(link).filter(|_| !is_fuzzy);
+        if let Some(disk) = &mut self.disk {
+            disk.received = copy;
+        }
+    }
+
     pub(super) async fn install(
         &mut self,
         link: LinkId,
@@ -64,7 +73,7 @@ impl Driver {
 
     async fn load(&mut self, received: Received) -> anyhow::Result<Restored> {
         let mut spool = match received {
-            Received::Loaded(snapshot) => return Ok(*snapshot),
+            Received::Loaded(snapshot, _) => return Ok(*snapshot),
             Received::Spooled(spool, _) => Some(spool),
         };
         let shared = Arc::clone(&self.shared);
@@ -84,7 +93,7 @@ fn disputed_node(
 ) -> anyhow::Result<Option<String>> {
     let mut dispute = Dispute::new(old.tree());
     match received {
-        Received::Loaded(snapshot) => dispute.feed_tree(&snapshot.tree),
+        Received::Loaded(snapshot, _) => dispute.feed_tree(&snapshot.tree),
         Received::Spooled(spool, _) => spool.compare(&mut dispute).map_err(unreadable)?,
     }
     Ok(dispute.finish(rest))

@@ -282,7 +282,8 @@ async fn receive(
             if let Some(zxid) = snapshot {
                 report.send(Message::Packets(id, std::mem::take(&mut packets)));
                 let progress = progress(id, report.clone());
-                let received = snapshot::receive(&mut stream, &mut input, shared, progress).await?;
+                let received =
+                    snapshot::receive(&mut stream, &mut input, zxid, shared, progress).await?;
                 report.send(Message::SnapshotReceived {
                     link: id,
                     zxid,

@@ -1,9 +1,12 @@
 //! The DIFF or the snapshot for a learner that was away.
 
+use node::storage::files::{FileSystem, Open};
+use node::storage::{marks, not_voting};
 use node_core::proto::client::Request;
 
-use crate::ensemble::{Client, Ensemble};
+use crate::ensemble::{Client, Ensemble, wait};
 use crate::readings::metric;
+use crate::requests::{create, pipeline};
 
 fn set_often(client: &mut Client, times: usize) {
     let set = Request::SetData {
@@ -49,7 +52,7 @@ fn catches_up(settings: &str, absences: &[(usize, f64, f64)]) {
             "{writes}"
         );
         let zxid = |id| metric(&ensemble, id, "zookeeper_node_zxid");
-        crate::ensemble::wait("it has all", || zxid(away) == zxid(leader));
+        wait("it has all", || zxid(away) == zxid(leader));
     }
 }
 
@@ -94,3 +97,48 @@ fn a_planned_stop_leaves_little_log_to_replay() {
     assert_eq!(ensemble.count(1, "startup_txns_loaded_sum"), 0);
     assert!(ensemble.count(1, "approximate_data_size") > 1_000_000);
 }
+
+/// A flush of the named file fails. So the learner gets through only by the other way.
+#[test]
+fn an_empty_learner_keeps_the_snapshot_as_it_arrives_or_else_writes_its_tree() {
+    for failing in [".new.tmp", RECEIVED] {
+        let mut ensemble = Ensemble::start_with(3, "commitLogCount=5\nsnapshotSizeFactor=0\n");
+        let leader = ensemble.leader().unwrap();
+        let (new, mut client) = (leader % 3 + 1, ensemble.client(leader));
+        for n in 0..30 {
+            let large = create(format!("/{n}"), Some(vec![7; 100_000].into()));
+            assert_eq!(pipeline(&mut client, &[large]), [0]);
+        }
+        ensemble.stop(new);
+        ensemble.disk(new).wipe();
+        let disk = ensemble.disk(new);
+        disk.set_faults(|faults| faults.sync_fails = Some(failing.into()));
+        ensemble.run(new);
+        ensemble.wait_until_serving(new);
+        assert_eq!(client.create("/later").unwrap(), 0);
+        assert!(ensemble.client(new).exists("/later").unwrap());
+        let snapshots = metric(&ensemble, leader, "snap_count");
+        assert!(snapshots >= 1.0 && !has_file(&ensemble, new, RECEIVED));
+
+        // Until then, each start asks for everything again.
+        wait("it votes", || !has_file(&ensemble, new, not_voting::FILE));
+        ensemble.stop(new);
+        let paths = ensemble.disk(new).paths();
+        let marks = paths.iter().find(|it| it.ends_with(marks::FILE)).unwrap();
+        let leftover = marks.with_file_name(RECEIVED);
+        ensemble.disk(new).open_write(&leftover, Open::New).unwrap();
+        ensemble.run(new);
+        ensemble.wait_until_serving(new);
+        assert!(!has_file(&ensemble, new, RECEIVED));
+        assert_eq!(metric(&ensemble, leader, "snap_count"), snapshots);
+        assert!(ensemble.client(new).exists("/29").unwrap());
+        assert_eq!(metric(&ensemble, new, "digest_mismatches_count"), 0.0);
+    }
+}
+
+fn has_file(ensemble: &Ensemble, id: usize, name: &str) -> bool {
+    let paths = ensemble.disk(id).paths();
+    paths.iter().any(|it| it.ends_with(name))
+}
+
+const RECEIVED: &str = "zookeeper-node.received";

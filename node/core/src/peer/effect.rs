@@ -330,6 +330,8 @@ pub enum Effect {
         /// If the old tree is to be compared with the snapshot first: the transactions that only
         /// the log has so far. They go with the log, so they count as part of that tree.
         compare_after: Option<Vec<Proposal>>,
+        /// True if the snapshot may hold parts of later transactions, as Apache's do.
+        is_fuzzy: bool,
     },
     /// Start to keep data on disk: this observer had none, and will vote. Files that are there are
     /// of an earlier life.

@@ -487,6 +487,7 @@ impl World {
                 zxid,
                 rest,
                 compare_after,
+                ..
             } => {
                 node.has_copied = true;
                 let tree = node.received.remove(&link).unwrap();

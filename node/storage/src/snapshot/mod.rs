@@ -9,6 +9,7 @@ pub(crate) mod body;
 mod compression;
 pub mod disputed;
 pub(crate) mod loader;
+pub mod received;
 pub mod retention;
 pub mod spool;
 mod xerial;
@@ -136,8 +137,16 @@ impl SnapshotWriter {
     }
 
     fn create_as(dir: &Dir, path: PathBuf) -> Result<Self, StorageError> {
-        let tmp = tmp_path(&path);
-        let file = Stream::new(dir.write(&tmp, Open::Empty)?);
+        Self::create_through(dir, tmp_path(&path), Open::Empty, path)
+    }
+
+    fn create_through(
+        dir: &Dir,
+        tmp: PathBuf,
+        open: Open,
+        path: PathBuf,
+    ) -> Result<Self, StorageError> {
+        let file = Stream::new(dir.write(&tmp, open)?);
         let out = BufWriter::with_capacity(limits::SNAPSHOT_CHUNK_BYTES, file);
         let (sealer, header) = Sealer::begin();
         let mut writer = Self {

@@ -75,13 +75,15 @@ impl Learner {
         let link = self.link;
         let own = &cx.local.history;
         // Apache's snapshots are fuzzy: a parent may count a child that is missing.
-        let is_comparable = self.feature_level.has(Extension::Headers) && own.last() != Zxid::ZERO;
+        let is_fuzzy = !self.feature_level.has(Extension::Headers);
+        let is_comparable = !is_fuzzy && own.last() != Zxid::ZERO;
         let compare_after = is_comparable.then(|| own.after(own.applied()).cloned().collect());
         cx.effects.push(Effect::InstallSnapshot {
             link,
             zxid,
             rest,
             compare_after,
+            is_fuzzy,
         });
         if cx.local.keeps_disk {
             cx.effects.push(LogCommand::Replace(end));

@@ -32,15 +32,34 @@ impl Skimmer {
         self.visit(piece, |_, _, _| {})
     }
 
-    /// The same, and shows the path, the data and the stat of each node to `visitor`.
+    /// The same without a copy: it passes only over whole records. The caller keeps the rest, and
+    /// brings it again with what follows.
+    pub fn skip_records(&mut self, bytes: &[u8]) -> Result<Progress, ImageError> {
+        self.visit_records(bytes, |_, _, _| {})
+    }
+
+    /// Like [`feed`](Self::feed), and shows the path, the data and the stat of each node to
+    /// `visitor`.
     pub(crate) fn visit(
         &mut self,
         piece: &[u8],
-        mut visitor: impl FnMut(&[u8], Option<&[u8]>, &StatPersisted),
+        visitor: impl FnMut(&[u8], Option<&[u8]>, &StatPersisted),
     ) -> Result<Progress, ImageError> {
         let mut carry = std::mem::take(&mut self.carry);
         carry.extend_from_slice(piece);
-        let (mut input, mut left) = (Cursor(&carry), carry.len());
+        let Progress { consumed, done } = self.visit_records(&carry, visitor)?;
+        carry.drain(..consumed);
+        let consumed = piece.len() - if done { carry.len() } else { 0 };
+        self.carry = carry;
+        Ok(Progress { consumed, done })
+    }
+
+    fn visit_records(
+        &mut self,
+        bytes: &[u8],
+        mut visitor: impl FnMut(&[u8], Option<&[u8]>, &StatPersisted),
+    ) -> Result<Progress, ImageError> {
+        let (mut input, mut left) = (Cursor(bytes), bytes.len());
         while self.section != Section::Done {
             match self.skip_record(&mut input, &mut visitor) {
                 Ok(next) => (self.section, left) = (next, input.0.len()),
@@ -51,10 +70,7 @@ impl Skimmer {
                 Err(error) => return Err(error),
             }
         }
-        carry.drain(..carry.len() - left);
-        self.carry = carry;
-        let done = self.section == Section::Done;
-        let consumed = piece.len() - if done { left } else { 0 };
+        let (consumed, done) = (bytes.len() - left, self.section == Section::Done);
         Ok(Progress { consumed, done })
     }
 

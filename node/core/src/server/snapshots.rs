@@ -1,9 +1,9 @@
 //! When to take a snapshot, so that a restart need not replay a long log.
 //!
 //! A snapshot costs as much as the tree is large. So unless `snapCount` is set, one that is due
-//! waits until the log is twice as large as the tree, which bounds its cost for each write. With
-//! few writes that would leave a long log for hours, so the wait also ends after a time that grows
-//! with the tree.
+//! waits until the log has a size that depends on the tree's, which bounds its cost for each write.
+//! With few writes that would leave a long log for hours, so the wait also ends after a time that
+//! grows with the tree.
 
 use crate::zxid::{ServerId, Time};
 
@@ -13,9 +13,8 @@ const RETRY_MS: u64 = 60_000;
 /// A log of this size is worth a snapshot, however few transactions it has.
 const LONG_LOG_BYTES: u64 = 256 << 20;
 
-/// The log may be this many times as large as the tree. More makes heavy writes faster, and a
-/// restart after them slower.
-const LOG_PER_TREE: u64 = 2;
+/// A start replays a log of this size in a few seconds. A shorter one is not worth more snapshots.
+const QUICK_LOG_BYTES: u64 = 512 << 20;
 
 /// The wait ends after a second for each 4 MB of the tree.
 const TREE_BYTES_PER_MS: u64 = 4000;
@@ -120,7 +119,7 @@ impl Snapshots {
         let is_worth_it = self.tree_bytes.map_or(has_many, |tree| {
             let has_waited = || now >= self.ended_at.after(after(tree / TREE_BYTES_PER_MS));
             (has_many || self.bytes > after(LONG_LOG_BYTES))
-                && (self.bytes > after(LOG_PER_TREE * tree) || has_waited())
+                && (self.bytes > after(longest_log(tree)) || has_waited())
         });
         let has_grown = is_worth_it
             || self
@@ -129,6 +128,13 @@ impl Snapshots {
                 .is_some_and(|limit| self.bytes > after(limit));
         !self.is_running && (has_grown || self.retry_at.is_some_and(|at| at <= now))
     }
+}
+
+/// The size of the log that a snapshot waits for. More makes heavy writes faster, and a restart
+/// after them slower. At three quarters of a large tree's size, snapshots took over a tenth of the
+/// writes on two cores.
+fn longest_log(tree_bytes: u64) -> u64 {
+    QUICK_LOG_BYTES.clamp(tree_bytes, 2 * tree_bytes)
 }
 
 #[cfg(test)]
@@ -163,12 +169,16 @@ mod tests {
     const MB: u64 = 1_000_000;
 
     #[test]
-    fn a_large_tree_waits_for_a_log_of_twice_its_size_or_for_its_time() {
+    fn a_large_tree_waits_for_a_log_that_fits_its_size_or_for_its_time() {
         for (tree_mb, transactions, log_mb, seconds, is_due) in [
             (2, 100_000, 20, 9999, false),
             (2, 100_001, 20, 0, true),
-            (2000, 9_000_000, 4000, 499, false),
-            (2000, 9_000_000, 4001, 0, true),
+            (200, 9_000_000, 400, 49, false),
+            (200, 9_000_000, 401, 0, true),
+            (500, 9_000_000, 536, 124, false),
+            (500, 9_000_000, 537, 0, true),
+            (2000, 9_000_000, 2000, 499, false),
+            (2000, 9_000_000, 2001, 0, true),
             (2000, 100_001, 20, 500, true),
             (2000, 3000, 260, 9999, false),
             (2000, 3000, 270, 500, true),

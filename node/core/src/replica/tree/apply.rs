@@ -80,13 +80,14 @@ impl DataTree {
         }
     }
 
-    /// The same for the nodes that these transactions name.
+    /// The same for the nodes that these transactions name, in a tree of any size. Between two
+    /// batches of writes, their packets and the log push even a small tree out of the cache.
     pub fn prefetch_txns<'a>(&self, txns: impl IntoIterator<Item = &'a Txn>) {
         let operations = txns.into_iter().flat_map(|txn| match txn {
             Txn::Multi(txns) => txns.as_slice(),
             txn => std::slice::from_ref(txn),
         });
-        self.prefetch(operations.filter_map(changed_path));
+        self.nodes.prefetch(operations.filter_map(changed_path));
     }
 
     fn apply_one(&mut self, header: &TxnHeader, txn: &Txn, changes: &mut Vec<Change>) -> Outcome {

@@ -8,7 +8,7 @@ use std::hint::black_box;
 
 use super::{NodeId, Znodes};
 
-/// A smaller tree stays in the cache.
+/// A smaller tree stays in the cache while it is read.
 const NODES_MIN: u32 = 32 * 1024;
 /// The lookups that advance together.
 const GROUP: usize = 64;

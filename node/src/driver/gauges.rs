@@ -237,7 +237,7 @@ impl Driver {
     }
 
     pub(super) fn publish(&mut self) {
-        self.shared.outstanding.set_forwards(!self.leads());
+        self.shared.intake.outstanding.set_forwards(!self.leads());
         let member = self.server.member();
         let (peer, committed) = (member.peer(), member.peer().last_committed());
         let before = std::mem::replace(&mut self.gauges.committed, committed);

@@ -97,10 +97,12 @@ impl Driver {
                 .map_or(budget.of(Share::Clients), |it| it as usize),
         );
         shared
+            .intake
             .outstanding
             .set_limit(budget.of(Share::Writes) / WRITE_COPIES);
         if settings.enforces_memory {
             shared
+                .intake
                 .admission
                 .fit(budget.of(Share::Connections) / CONNECTION_BYTES);
         }

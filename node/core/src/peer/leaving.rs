@@ -75,22 +75,22 @@ impl Roles {
         let mut avoid_ms = cx.local.timing.avoid_ms;
         if self.is_serving() {
             cx.effects.push(Effect::LeaderLost(reason));
-            cx.local.setbacks = 0;
+            cx.local.elections.setbacks = 0;
             cx.local.has_served = true;
-            cx.local.slow_attempts = 0;
+            cx.local.elections.slow_attempts = 0;
         } else {
             // The others do not try it at the same time. If each avoided it for less time than it
             // tries, they might never agree on another.
             if matches!(&self.current, Role::Following(l) | Role::Observing(l) if l.is_calling()) {
                 avoid_ms = avoid_ms.max(2 * cx.local.connect_ms());
             }
-            cx.local.setbacks = cx.local.setbacks.saturating_add(1);
-            cx.local.slow_attempts = cx.local.slow_attempts.saturating_add(1);
+            cx.local.elections.setbacks = cx.local.elections.setbacks.saturating_add(1);
+            cx.local.elections.slow_attempts = cx.local.elections.slow_attempts.saturating_add(1);
         }
         // An observer master that hangs still has its connections.
         let hanging = self.observer_master().filter(|_| reason == Reason::Silence);
         if let Some(leader) = hanging.or(leader) {
-            let until = cx.local.avoided.entry(leader).or_default();
+            let until = cx.local.elections.avoided.entry(leader).or_default();
             *until = cx.now.after(avoid_ms).max(*until);
         }
         #[cfg(feature = "mutants")]
@@ -138,7 +138,7 @@ impl Roles {
     ) {
         cx.effects.push(Effect::RoleChanged(RoleInfo {
             state,
-            epoch: cx.local.current_epoch,
+            epoch: cx.local.epochs.current,
             leader,
             why,
         }));

@@ -432,7 +432,7 @@ impl Roles {
         if from == cx.local.my_id || matches!(self.current, Role::Settling | Role::Calling(_)) {
             return;
         }
-        let is_first = cx.local.heard_from.insert(from);
+        let is_first = cx.local.elections.heard_from.insert(from);
         cx.local.note_role(from, n, is_first);
         cx.local.note_list(from, n);
         let is_voter = cx.local.configs.is_voter(from);
@@ -442,9 +442,12 @@ impl Roles {
         let asks = n.state == PeerState::Looking;
         let Role::Looking(election) = &mut self.current else {
             if asks {
-                let notification =
-                    cx.local
-                        .notification(from, state, cx.local.round, cx.local.vote);
+                let notification = cx.local.notification(
+                    from,
+                    state,
+                    cx.local.elections.round,
+                    cx.local.elections.vote,
+                );
                 cx.effects.push(Effect::Notify {
                     to: from,
                     notification,
@@ -482,8 +485,8 @@ impl Roles {
         let Some(Elected { vote, round }) = elected else {
             return;
         };
-        cx.local.vote = vote;
-        cx.local.round = round;
+        cx.local.elections.vote = vote;
+        cx.local.elections.round = round;
         let early = self.early.take();
         if vote.leader == cx.local.my_id {
             self.announce(cx, PeerState::Leading, Some(vote.leader), "elected".into());

@@ -158,14 +158,14 @@ impl Peer {
         if let Role::Looking(election) = &self.roles.current {
             election.proposal()
         } else {
-            self.local.vote
+            self.local.elections.vote
         }
     }
 
     /// The round of the last election.
     #[must_use]
     pub fn round(&self) -> i64 {
-        self.local.round
+        self.local.elections.round
     }
 
     /// The state of its own history, which decides if it may vote.
@@ -177,13 +177,13 @@ impl Peer {
     /// The last epoch that it promised to follow.
     #[must_use]
     pub fn accepted_epoch(&self) -> Epoch {
-        self.local.accepted_epoch
+        self.local.epochs.accepted
     }
 
     /// The epoch of its history.
     #[must_use]
     pub fn current_epoch(&self) -> Epoch {
-        self.local.current_epoch
+        self.local.epochs.current
     }
 
     /// The end of its history.
@@ -207,7 +207,7 @@ impl Peer {
             .is_standby()
             .then(|| match local.history.is_durable_to(Zxid::ZERO) {
                 true => local.position(),
-                false => local.current_epoch.start(),
+                false => local.epochs.current.start(),
             })
     }
 
@@ -220,7 +220,7 @@ impl Peer {
     /// True if it is a standby that keeps its data from a source that has less.
     #[must_use]
     pub fn refuses_source(&self) -> bool {
-        self.local.refusals > 0
+        self.local.elections.refusals > 0
     }
 
     /// True if this is a promoted standby, and only its former source can have had this zxid.

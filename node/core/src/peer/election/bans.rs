@@ -17,7 +17,10 @@ use crate::zxid::{ServerId, Time};
 impl Election {
     /// When the next ban begins or ends.
     pub(super) fn bans_change_at(&self, now: Time, local: &Local) -> Option<Time> {
-        let ends = self.given_up.values().chain(local.avoided.values());
+        let ends = self
+            .given_up
+            .values()
+            .chain(local.elections.avoided.values());
         let others = [self.gives_up_at(now, local), self.stops_avoiding_at(local)];
         ends.copied().chain(others.into_iter().flatten()).min()
     }
@@ -98,20 +101,20 @@ impl Election {
             .settled
             .keys()
             .all(|id| looks(id) || !local.reaches(*id));
-        (all_look && !local.avoided.is_empty())
+        (all_look && !local.elections.avoided.is_empty())
             .then(|| self.quiet_since.after(2 * local.timing.avoid_ms))
     }
 
     /// Lets expired bans lapse. That restarts the quiet period; otherwise two servers that had
     /// given each other up would keep swapping votes.
     fn expire_bans(&mut self, now: Time, local: &mut Local) {
-        let known = |e: &Self, l: &Local| e.given_up.len() + l.avoided.len();
+        let known = |e: &Self, l: &Local| e.given_up.len() + l.elections.avoided.len();
         let before = known(self, local);
         if self.stops_avoiding_at(local).is_some_and(|at| at <= now) {
-            local.avoided.clear();
+            local.elections.avoided.clear();
         }
         self.given_up.retain(|_, until| now < *until);
-        local.avoided.retain(|_, until| now < *until);
+        local.elections.avoided.retain(|_, until| now < *until);
         if known(self, local) < before {
             self.quiet_since = now;
         }

@@ -87,9 +87,9 @@ impl Election {
         cx: &mut Context<'_>,
         abstain_until: Option<Time>,
     ) -> (Self, Option<Elected>) {
-        cx.local.round += 1;
+        cx.local.elections.round += 1;
         let mut election = Self {
-            round: cx.local.round,
+            round: cx.local.elections.round,
             own: Vote::NONE,
             proposal: Vote::NONE,
             received: BTreeMap::new(),
@@ -98,7 +98,7 @@ impl Election {
             resend_ms: cx.local.timing.resend_min_ms,
             decide_at: None,
             abstain_until,
-            successor: cx.local.successor.take(),
+            successor: cx.local.elections.successor.take(),
             connected_by: cx.now.after(cx.local.timing.connect_ms),
             is_cut_off: false,
             withdrawn: BTreeSet::new(),
@@ -126,7 +126,7 @@ impl Election {
         let abstains = self.abstain_until.is_some() || self.successor.is_some();
         let stands = local.may_stand() && !abstains && !self.is_cut_off;
         Vote {
-            peer_epoch: local.current_epoch,
+            peer_epoch: local.epochs.current,
             zxid: local.history.last(),
             leader: if stands { local.my_id } else { Vote::NOBODY },
         }
@@ -301,7 +301,7 @@ impl Election {
         let is_later = heard.round > self.round;
         if is_later {
             self.round = heard.round;
-            cx.local.round = heard.round;
+            cx.local.elections.round = heard.round;
             self.received.clear();
             self.given_up.clear();
             self.withdrawn.clear();
@@ -435,7 +435,7 @@ impl Election {
             && self.leader_confirms(local, &self.settled, &heard)
         {
             self.round = heard.round;
-            local.round = heard.round;
+            local.elections.round = heard.round;
             return Some(Elected {
                 vote: heard.vote,
                 round: heard.round,
@@ -519,7 +519,8 @@ impl Election {
             return None;
         }
         // Wait neither for unreachable servers nor for a leader that was just lost.
-        let is_out = |id: &ServerId| local.links.get(id) == Some(&false) || local.avoids(now, *id);
+        let is_out =
+            |id: &ServerId| local.elections.links.get(id) == Some(&false) || local.avoids(now, *id);
         if local
             .configs
             .voters()

@@ -83,7 +83,7 @@ impl Local {
     /// observer that is about to get a vote says the same, but it backs a candidate as soon as it
     /// hears of one.
     pub(crate) fn has_lost_its_vote(&self, id: ServerId) -> bool {
-        self.still_forgetful.contains(&id) && self.configs.committed().is_voter(id)
+        self.loss.still_forgetful.contains(&id) && self.configs.committed().is_voter(id)
     }
 
     /// True if no leader relies on a promise that this server has forgotten, except perhaps
@@ -99,7 +99,7 @@ impl Local {
     /// begins like that: with a quorum, and others that come a moment later.
     fn is_free(&self, leader: Option<ServerId>) -> bool {
         let voters = self.configs.voters();
-        let forgets = |id: &ServerId| self.forgetful.contains(id);
+        let forgets = |id: &ServerId| self.loss.forgetful.contains(id);
         let follows = |id| leader.is_some_and(|leader| self.follows(id, leader));
         let mut others = voters.iter().filter(|id| **id != self.my_id);
         others.all(|id| self.needs_no_promise(*id, leader) || forgets(id))
@@ -108,7 +108,7 @@ impl Local {
 
     /// True if this voter is `leader`, or has said last that it follows it.
     fn follows(&self, id: ServerId, leader: ServerId) -> bool {
-        let word = self.not_leading.get(&id);
+        let word = self.loss.not_leading.get(&id);
         id == leader || word.is_some_and(|word| word.follows == Some(leader))
     }
 
@@ -121,11 +121,11 @@ impl Local {
     fn needs_no_promise(&self, id: ServerId, leader: Option<ServerId>) -> bool {
         let version = self.configs.committed().version;
         let is_bound = |word: &Word| {
-            word.epoch <= self.current_epoch
+            word.epoch <= self.epochs.current
                 && (word.follows.is_none() || word.follows == leader)
                 && (!self.was_reconfigured() || word.config >= version)
         };
-        leader == Some(id) || self.not_leading.get(&id).is_some_and(is_bound)
+        leader == Some(id) || self.loss.not_leading.get(&id).is_some_and(is_bound)
     }
 
     /// True if there may be former voters. One of them may have begun a later epoch, and may get a
@@ -144,15 +144,15 @@ impl Local {
             return;
         }
         if forgets {
-            self.still_forgetful.insert(from);
+            self.loss.still_forgetful.insert(from);
             // The others may have followed it since they were asked.
-            if self.forgetful.insert(from) {
-                self.not_leading.clear();
+            if self.loss.forgetful.insert(from) {
+                self.loss.not_leading.clear();
             }
             return;
         }
-        self.forgetful.remove(&from);
-        self.still_forgetful.remove(&from);
+        self.loss.forgetful.remove(&from);
+        self.loss.still_forgetful.remove(&from);
         if n.state != PeerState::Leading {
             let config = match n.config == self.configs.text() {
                 true => self.configs.committed().version,
@@ -163,17 +163,17 @@ impl Local {
                 follows: (n.state == PeerState::Following).then_some(n.leader),
                 config,
             };
-            self.not_leading.insert(from, word);
+            self.loss.not_leading.insert(from, word);
         }
     }
 
     /// Asks the others for their roles if only those keep this server from voting.
     fn ask_for_roles(&mut self, now: Time, leader: ServerId, effects: &mut Effects) {
-        let again = self.asked_at.after(self.timing.resend_min_ms);
-        if !self.is_restored || self.is_whole() || now < again {
+        let again = self.loss.asked_at.after(self.timing.resend_min_ms);
+        if !self.loss.is_restored || self.is_whole() || now < again {
             return;
         }
-        self.asked_at = now;
+        self.loss.asked_at = now;
         for to in self.configs.voters() {
             if to != self.my_id && self.reaches(to) && !self.needs_no_promise(to, Some(leader)) {
                 let notification = self.notification(to, PeerState::Looking, 0, Vote::NONE);
@@ -197,10 +197,10 @@ impl Local {
     ) -> bool {
         let last = self.history.last();
         let only_ran_standalone =
-            self.current_epoch == Epoch(0) && last.epoch() == Epoch(0) && last != Zxid::ZERO;
+            self.epochs.current == Epoch(0) && last.epoch() == Epoch(0) && last != Zxid::ZERO;
         let confirms = |id| id == self.my_id || self.has_lost_its_vote(id) || has_no_more(id);
         let began_here = || {
-            self.accepted_epoch > Epoch(0)
+            self.epochs.accepted > Epoch(0)
                 && vote.zxid >= last
                 && vote.zxid.epoch() == Epoch(0)
                 && self.configs.voters().into_iter().all(confirms)
@@ -241,11 +241,11 @@ impl Local {
             && n.peer_epoch == Epoch(0)
             && (n.zxid == Zxid::ZERO || n.zxid == NO_HISTORY && n.leader == from);
         if !empty {
-            self.known_empty.remove(&from);
+            self.loss.known_empty.remove(&from);
             HistoryNews::NothingNew
         } else if is_first && !mutant!(OldWords) {
             HistoryNews::PerhapsEmpty
-        } else if self.known_empty.insert(from) {
+        } else if self.loss.known_empty.insert(from) {
             HistoryNews::Empty
         } else {
             HistoryNews::NothingNew
@@ -254,7 +254,7 @@ impl Local {
 
     /// Lets this server vote if no voter has any history: then it is a new one.
     pub(crate) fn begin_if_all_are_empty(&mut self, effects: &mut Effects) {
-        let has_none = |id: &ServerId| *id == self.my_id || self.known_empty.contains(id);
+        let has_none = |id: &ServerId| *id == self.my_id || self.loss.known_empty.contains(id);
         if self.history_state == HistoryState::Empty && self.configs.voters().iter().all(has_none) {
             self.mark_whole(effects);
         }
@@ -270,13 +270,13 @@ impl Local {
         (leader, has_quorum): (ServerId, bool),
         effects: &mut Effects,
     ) {
-        let is_free = self.is_restored && self.is_free(Some(leader));
+        let is_free = self.loss.is_restored && self.is_free(Some(leader));
         if is_free {
             // A former voter gets no more promises. Only the leader's quorum shows that it has too
             // few.
-            self.votes_from = self.votes_from.min(now);
+            self.loss.votes_from = self.loss.votes_from.min(now);
         }
-        if is_free && !self.was_reconfigured() || self.is_restored && has_quorum {
+        if is_free && !self.was_reconfigured() || self.loss.is_restored && has_quorum {
             self.mark_whole(effects);
         }
         self.ask_for_roles(now, leader, effects);
@@ -288,7 +288,7 @@ impl Local {
         // The others cannot vouch for former voters. If they can elect a leader themselves, wait
         // for its proof.
         let waits = self.was_reconfigured() && self.configs.is_quorum(|id| id != self.my_id);
-        let becomes = !self.is_whole() && self.is_restored && !waits && self.is_free(None);
+        let becomes = !self.is_whole() && self.loss.is_restored && !waits && self.is_free(None);
         if becomes {
             self.mark_whole(effects);
         }
@@ -309,9 +309,9 @@ impl Local {
     /// not to follow it. If it does neither, the others have forgotten their promise: see
     /// [`is_overruled_by`](Self::is_overruled_by).
     pub(crate) fn is_ahead_of(&self, leader: &Notification) -> bool {
-        let has_history = self.is_whole() || self.older_leader.is_some();
+        let has_history = self.is_whole() || self.elections.older_leader.is_some();
         let is_voter = self.configs.is_voter(self.my_id);
-        has_history && is_voter && leader.peer_epoch < self.current_epoch
+        has_history && is_voter && leader.peer_epoch < self.epochs.current
     }
 
     /// True if such a leader has led for long, and a quorum follows it. This server's vote could
@@ -328,9 +328,13 @@ impl Local {
     ) -> bool {
         let (id, round) = (leader.leader, leader.round);
         let heard = self
+            .elections
             .older_leader
             .filter(|old| (old.0, old.1) == (id, round));
-        let (.., since) = *self.older_leader.insert(heard.unwrap_or((id, round, now)));
+        let (.., since) = *self
+            .elections
+            .older_leader
+            .insert(heard.unwrap_or((id, round, now)));
         // A leader may take this long to collect promises, and as long again until its history has
         // been taken over.
         let follows = |voter| self.reaches(voter) && self.follows(voter, id);
@@ -339,8 +343,8 @@ impl Local {
         }
         self.history_state = HistoryState::Lost;
         // An earlier repair must not give the vote back.
-        self.is_restored = false;
-        let (theirs, ours) = (leader.peer_epoch, self.current_epoch);
+        self.loss.is_restored = false;
+        let (theirs, ours) = (leader.peer_epoch, self.epochs.current);
         effects.push(Effect::NotVoting(format!(
             "server {id} leads with epoch {theirs}, and this server is of epoch {ours}: the others were started again with empty or older data, and lack what this server has. It neither follows nor votes. To accept their data, empty this server's version-2 directories"
         )));
@@ -359,7 +363,7 @@ impl Local {
         }
         let why = match self.history_state {
             HistoryState::Empty => {
-                let unknown: BTreeSet<ServerId> = &others - &self.known_empty;
+                let unknown: BTreeSet<ServerId> = &others - &self.loss.known_empty;
                 format!(
                     "this server has no history and may have lost it: it takes part without a vote until a leader has sent it everything, or until voters {} report that they have none either",
                     ids(&unknown)

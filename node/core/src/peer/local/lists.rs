@@ -22,7 +22,7 @@ pub(crate) struct List {
 
 impl Local {
     pub(crate) fn note_list(&mut self, from: ServerId, n: &Notification) {
-        let list = self.lists.entry(from).or_default();
+        let list = self.elections.lists.entry(from).or_default();
         if list.text != n.config {
             *list = List {
                 text: n.config.clone(),
@@ -36,7 +36,7 @@ impl Local {
 
     /// The list of another server, if it has the same quorums as the committed one.
     fn like_list_of(&self, id: ServerId) -> Option<QuorumConfig> {
-        let theirs = QuorumConfig::parse(&self.lists.get(&id)?.text).ok()?;
+        let theirs = QuorumConfig::parse(&self.elections.lists.get(&id)?.text).ok()?;
         theirs
             .same_quorums(self.configs.committed())
             .then_some(theirs)
@@ -92,7 +92,8 @@ impl Local {
                 && (self.version_for(to) == Zxid::ZERO
                     || state != PeerState::Looking && !list.ignored.is_multiple_of(OFFER_EVERY))
         };
-        self.lists
+        self.elections
+            .lists
             .get(&to)
             .filter(is_unwanted)
             .map_or(self.configs.text(), |it| &it.text)

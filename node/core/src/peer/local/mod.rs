@@ -4,9 +4,10 @@
 pub mod history_state;
 mod lag;
 mod lists;
+mod memory;
 pub(crate) mod standby;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use zoo::server_list::Role;
@@ -14,9 +15,9 @@ use zoo::server_list::Role;
 use crate::limits;
 use crate::peer::effect::{Effect, Effects, LogCommand};
 use crate::peer::election::vote::Vote;
-use crate::peer::local::history_state::{HistoryState, Recovered, Word};
+use crate::peer::local::history_state::{HistoryState, Recovered};
 use crate::peer::local::lag::Lag;
-use crate::peer::local::lists::List;
+use crate::peer::local::memory::{Elections, Epochs, Loss};
 use crate::peer::local::standby::Standby;
 use crate::peer::timing::Timing;
 use crate::peer::zab::history::History;
@@ -121,65 +122,19 @@ pub(crate) struct Local {
     pub(crate) reconfig_enabled: bool,
     /// False only for an observer without a disk.
     pub(crate) keeps_disk: bool,
-    /// True if it has begun to keep a disk, and the current epoch is not there yet.
-    pub(crate) owes_epoch: bool,
     pub(crate) observer: bool,
-    pub(crate) accepted_epoch: Epoch,
-    pub(crate) current_epoch: Epoch,
-    /// The latest promise that a voter reported after this server had chosen its epoch. The next
-    /// epoch that it chooses is later, because that voter may always come too late.
-    pub(crate) late_promise: Epoch,
+    pub(crate) epochs: Epochs,
+    pub(crate) elections: Elections,
+    pub(crate) loss: Loss,
     pub(crate) configs: Configs,
     pub(crate) history: History,
     /// True while the disk accepts no writes.
     pub(crate) disk_blocked: bool,
-    /// The round of the last election; 0 when the process starts.
-    pub(crate) round: i64,
-    /// The vote that won the last election.
-    pub(crate) vote: Vote,
-    /// State of the election connections, as reported by the shell. Servers not yet reported are
-    /// absent.
-    pub(crate) links: BTreeMap<ServerId, bool>,
     /// State of this server's own history, which decides if it votes.
     pub(crate) history_state: HistoryState,
-    /// Voters that have said they have no history.
-    pub(crate) known_empty: BTreeSet<ServerId>,
-    /// Servers that have sent a message since their election connection came up.
-    pub(crate) heard_from: BTreeSet<ServerId>,
-    /// From this time on, no leader can still rely on a promise that this server made before it
-    /// restarted.
-    pub(crate) votes_from: Time,
-    /// Servers that have said since this one started that they do not lead.
-    pub(crate) not_leading: BTreeMap<ServerId, Word>,
-    /// Voters that have said since then that they have lost their own disks.
-    pub(crate) forgetful: BTreeSet<ServerId>,
-    /// Those of them that have said so on their current connection.
-    pub(crate) still_forgetful: BTreeSet<ServerId>,
-    /// When this server last asked the others for that.
-    pub(crate) asked_at: Time,
-    /// True once a leader has restored everything that this server may have lost before its
-    /// restart.
-    pub(crate) is_restored: bool,
-    /// A leader whose epoch is older than this server's: its id, its round, and when we first heard
-    /// of it.
-    pub(crate) older_leader: Option<(ServerId, i64, Time)>,
-    /// The last leader whose epoch or snapshot this server has refused, with the time until which
-    /// it does not join that one again.
-    pub(crate) refused: Option<(ServerId, Time)>,
-    /// On a standby: how often it has refused its source since it last served.
-    pub(crate) refusals: u32,
-    /// Leaders that this server has lost, each with the time until which it does not vote for them.
-    pub(crate) avoided: BTreeMap<ServerId, Time>,
-    /// The voter that the last leader has handed over to, until the next election takes it, and
-    /// until when to wait for that voter.
-    pub(crate) successor: Option<(ServerId, Time)>,
     /// See [`Peer::leader_heard_at`](crate::peer::Peer::leader_heard_at).
     pub(crate) leader_heard_at: Time,
     pub(crate) lag: Lag,
-    /// Consecutive attempts to follow or lead that ended before this server could serve.
-    pub(crate) setbacks: u32,
-    /// The same, but connections that come up do not reset it, because a slow disk stays slow.
-    pub(crate) slow_attempts: u32,
     /// True if it has served in an earlier role.
     pub(crate) has_served: bool,
     /// The largest tree that each server can hold, in bytes, as far as this one knows. That of a
@@ -194,8 +149,6 @@ pub(crate) struct Local {
     pub(crate) is_stopping: bool,
     /// The servers in this one's zone that may be its observer master.
     pub(crate) near_servers: Vec<ServerId>,
-    /// The lists that the others have sent with their votes.
-    lists: BTreeMap<ServerId, List>,
     /// The last warning about each other server.
     warned: BTreeMap<ServerId, String>,
 }
@@ -233,37 +186,23 @@ impl Local {
             last_counter: config.last_counter,
             reconfig_enabled: config.reconfig_enabled,
             keeps_disk,
-            owes_epoch: false,
-            accepted_epoch,
-            current_epoch,
-            late_promise: Epoch(0),
+            epochs: Epochs {
+                accepted: accepted_epoch,
+                current: current_epoch,
+                late_promise: Epoch(0),
+                owes_current: false,
+            },
+            elections: Elections::new(),
+            loss: Loss::new(now, votes_from),
             configs: Configs::new(config.config),
             history: History::recovered(recent, last_zxid),
             disk_blocked: false,
-            round: 0,
-            vote: Vote::NONE,
-            links: BTreeMap::new(),
             history_state: match keeps_disk {
                 true => history_state,
                 false => HistoryState::Lost,
             },
-            known_empty: BTreeSet::new(),
-            heard_from: BTreeSet::new(),
-            votes_from,
-            not_leading: BTreeMap::new(),
-            forgetful: BTreeSet::new(),
-            still_forgetful: BTreeSet::new(),
-            asked_at: now,
-            is_restored: false,
-            older_leader: None,
-            refused: None,
-            refusals: 0,
-            avoided: BTreeMap::new(),
-            successor: None,
             leader_heard_at: now,
             lag: Lag::default(),
-            setbacks: 0,
-            slow_attempts: 0,
             has_served: false,
             options,
             tree_limits: BTreeMap::new(),
@@ -271,7 +210,6 @@ impl Local {
             noted_mismatch: None,
             is_stopping: false,
             near_servers: Vec::new(),
-            lists: BTreeMap::new(),
             warned: BTreeMap::new(),
         }
     }
@@ -292,14 +230,14 @@ impl Local {
     /// be, even if it has led a moment ago.
     pub(crate) fn make_way_for(&mut self, now: Time, successor: Option<ServerId>) {
         if let Some(id) = successor.filter(|id| *id != self.my_id) {
-            self.avoided.remove(&id);
-            self.successor = Some((id, now.after(self.timing.silence_min_ms)));
+            self.elections.avoided.remove(&id);
+            self.elections.successor = Some((id, now.after(self.timing.silence_min_ms)));
         }
     }
 
     /// True if a learner's promise is too far ahead to be believed.
     pub(crate) fn is_far_behind(&self, promised: Epoch) -> bool {
-        promised.0 > self.accepted_epoch.max(self.options.standby.floor()).0 + limits::EPOCHS_AHEAD
+        promised.0 > self.epochs.accepted.max(self.options.standby.floor()).0 + limits::EPOCHS_AHEAD
     }
 
     /// True if a configuration from the history or from another server can become this server's.
@@ -332,7 +270,7 @@ impl Local {
 
     /// True if there is an election connection to this server that works in both directions.
     pub(crate) fn reaches(&self, id: ServerId) -> bool {
-        id == self.my_id || self.links.get(&id) == Some(&true)
+        id == self.my_id || self.elections.links.get(&id) == Some(&true)
     }
 
     /// True if the log must make progress first: until then, this server cannot say in an election
@@ -343,36 +281,42 @@ impl Local {
 
     /// True while this server does not vote for `id`, a leader that it has lost.
     pub(crate) fn avoids(&self, now: Time, id: ServerId) -> bool {
-        self.avoided.get(&id).is_some_and(|until| now < *until)
+        self.elections
+            .avoided
+            .get(&id)
+            .is_some_and(|until| now < *until)
     }
 
     /// True if this server has refused this leader a moment ago. The leader may stay all the same:
     /// it is Apache's, or does not know that this server votes.
     pub(crate) fn has_just_refused(&self, now: Time, leader: ServerId) -> bool {
-        self.refused
+        self.elections
+            .refused
             .is_some_and(|(id, until)| id == leader && now < until)
     }
 
     /// Records that a connection came up or broke. A new connection proves that both directions
     /// work, so its server is no longer avoided.
     pub(crate) fn link(&mut self, peer: ServerId, up: bool) {
-        self.heard_from.remove(&peer);
-        self.still_forgetful.remove(&peer);
-        if self.links.insert(peer, up) != Some(up) && up {
-            self.avoided.remove(&peer);
+        self.elections.heard_from.remove(&peer);
+        self.loss.still_forgetful.remove(&peer);
+        if self.elections.links.insert(peer, up) != Some(up) && up {
+            self.elections.avoided.remove(&peer);
             // Earlier attempts may have failed only because this connection was down.
-            self.setbacks = 0;
+            self.elections.setbacks = 0;
         }
     }
 
     /// How long a leader may wait for a quorum to connect, this time.
     pub(crate) fn discovery_ms(&self) -> u64 {
-        self.timing.doubled(self.timing.discovery_ms, self.setbacks)
+        self.timing
+            .doubled(self.timing.discovery_ms, self.elections.setbacks)
     }
 
     /// How long a learner may try to connect, this time.
     pub(crate) fn connect_ms(&self) -> u64 {
-        self.timing.doubled(self.timing.connect_ms, self.setbacks)
+        self.timing
+            .doubled(self.timing.connect_ms, self.elections.setbacks)
     }
 
     /// Starts to keep a log and a snapshot if this server ran without a disk and now gets a vote.
@@ -386,8 +330,8 @@ impl Local {
         if self.has_mismatch() && !mutant!(NewDiskLacksMismatch) {
             effects.push(Effect::NoteMismatch(true));
         }
-        effects.push(Effect::SaveAcceptedEpoch(self.accepted_epoch));
-        (self.owes_epoch, self.is_restored) = (true, false);
+        effects.push(Effect::SaveAcceptedEpoch(self.epochs.accepted));
+        (self.epochs.owes_current, self.loss.is_restored) = (true, false);
         effects.push(LogCommand::Replace(self.history.applied()));
         effects.extend(
             self.history

@@ -73,7 +73,7 @@ impl Local {
     /// The end of the history on disk, as a leader would show it: an epoch without transactions
     /// counts with its start.
     pub(crate) fn position(&self) -> Zxid {
-        self.history.flushed().max(self.current_epoch.start())
+        self.history.flushed().max(self.epochs.current.start())
     }
 
     /// The zxid of the promotion, if this server does not have it yet. Then it must not lead.
@@ -96,7 +96,7 @@ impl Local {
 
     /// True if this is a standby, and that leader would replace its history by an older one.
     pub(crate) fn outlives_source(&self, leader: &Notification) -> bool {
-        self.is_standby() && leader.peer_epoch < self.current_epoch
+        self.is_standby() && leader.peer_epoch < self.epochs.current
     }
 
     /// Logs that, once for each such leader.
@@ -106,8 +106,8 @@ impl Local {
         theirs: Epoch,
         effects: &mut Effects,
     ) {
-        self.refusals = self.refusals.max(1);
-        let (source, ours) = (source_under(leader), self.current_epoch);
+        self.elections.refusals = self.elections.refusals.max(1);
+        let (source, ours) = (source_under(leader), self.epochs.current);
         self.warn(leader, format!(
             "{source} with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. {FIX}"
         ), effects);
@@ -124,13 +124,13 @@ impl Local {
     ) {
         let pause_ms = self
             .timing
-            .doubled(self.timing.connect_ms, self.slow_attempts);
+            .doubled(self.timing.connect_ms, self.elections.slow_attempts);
         let times = match self.is_site() {
-            true => u64::from(self.refusals).clamp(1, SITE_PAUSES_MAX),
+            true => u64::from(self.elections.refusals).clamp(1, SITE_PAUSES_MAX),
             false => 1,
         };
-        self.refusals = self.refusals.saturating_add(1);
-        self.refused = Some((leader, now.after(times * pause_ms)));
+        self.elections.refusals = self.elections.refusals.saturating_add(1);
+        self.elections.refused = Some((leader, now.after(times * pause_ms)));
         let source = source_under(leader);
         self.warn(leader, format!(
             "{source}, but lacks what this standby has at {path:?}: it does not follow. If this lasts, the source has lost data, or is another ensemble. {FIX}"

@@ -18,14 +18,14 @@ pub(crate) struct Call {
 impl Call {
     pub(crate) fn new(now: Time, local: &Local) -> Self {
         // The first call after a loss is made at once, because clients wait only two seconds.
-        let pause_ms = match local.setbacks {
+        let pause_ms = match local.elections.setbacks {
             0 => 0,
             // Each call may reach another voter, so the pauses stay short.
             more => (local.timing)
                 .doubled(local.timing.dial_pause_ms, more - 1)
                 .min(local.timing.ask_max_ms),
         };
-        let refused_until = local.refused.map_or(now, |(_, until)| until);
+        let refused_until = local.elections.refused.map_or(now, |(_, until)| until);
         Self {
             link: None,
             has_greeted: false,
@@ -84,7 +84,7 @@ impl Call {
     ) -> bool {
         match packet {
             Packet::LeaderInfo { epoch, .. } if self.link == Some(link) => {
-                let is_older = *epoch < cx.local.current_epoch;
+                let is_older = *epoch < cx.local.epochs.current;
                 if is_older {
                     cx.local.explain_older_source(HOME, *epoch, cx.effects);
                     self.give_up(cx);
@@ -101,7 +101,7 @@ impl Call {
 
     fn give_up(&mut self, cx: &mut Context<'_>) {
         self.close(cx);
-        cx.local.setbacks = cx.local.setbacks.saturating_add(1);
+        cx.local.elections.setbacks = cx.local.elections.setbacks.saturating_add(1);
         *self = Self::new(cx.now, cx.local);
     }
 }

@@ -272,7 +272,7 @@ impl LearnerLink {
             self.feature_level.has(Extension::EarlyPings) && self.expects_pings() && !is_loading;
         let ms = local
             .timing
-            .doubled(local.timing.silence_min_ms, local.slow_attempts);
+            .doubled(local.timing.silence_min_ms, local.elections.slow_attempts);
         answers && self.state != LearnerState::Active && self.silence.ends_after(ms) <= now
     }
 

@@ -123,7 +123,7 @@ pub(crate) fn plan_sync(
 
 /// True if the transactions in memory do not bring a learner up to date.
 pub(crate) fn needs_snapshot(local: &Local, last_zxid: Zxid, committed: Zxid) -> bool {
-    let start = local.current_epoch.start();
+    let start = local.epochs.current.start();
     local.options.forces_snapshots
         || plan_sync(last_zxid, &local.history, committed, start) == SyncPlan::Snapshot
 }
@@ -140,7 +140,7 @@ pub(crate) fn send_history(
 ) {
     let history = &cx.local.history;
     let mut send = |packet| cx.effects.send(link, packet);
-    let start = cx.local.current_epoch.start();
+    let start = cx.local.epochs.current.start();
     let plan = plan_sync(last_zxid, history, committed, start);
     let would_skip = learner.keeps_log && (Zxid(1)..committed).contains(&last_zxid);
     let after = match plan {
@@ -193,7 +193,7 @@ pub(crate) fn send_new_leader(
 ) {
     let kept = cx.local.later_list_of(learner.id);
     let packet = Packet::NewLeader {
-        epoch: cx.local.current_epoch,
+        epoch: cx.local.epochs.current,
         config: Some(kept.as_ref().unwrap_or(config).to_string().into()),
     };
     cx.effects.send(link, packet);
@@ -208,7 +208,7 @@ fn send_snapshot(
     last_zxid: Zxid,
     committed: Zxid,
 ) -> Zxid {
-    let (history, start) = (&cx.local.history, cx.local.current_epoch.start());
+    let (history, start) = (&cx.local.history, cx.local.epochs.current.start());
     learner.snapshot_since = Some(cx.now);
     let applied = history.applied();
     // Apache's learners keep their log, and their next start replays whatever follows the
@@ -237,7 +237,7 @@ pub(crate) fn logged_diff(
     let last_txn = learner
         .last_txn
         .filter(|txn| txn.zxid == last_zxid && !local.options.forces_snapshots)?;
-    let has_writes = local.history.applied() > local.current_epoch.start();
+    let has_writes = local.history.applied() > local.epochs.current.start();
     Some(Box::new(LoggedDiff {
         is_streamed: learner.feature_level.has(Extension::Health) && has_writes,
         ..local.history.logged_diff(last_txn)?

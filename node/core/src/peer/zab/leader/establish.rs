@@ -121,17 +121,17 @@ impl Leader {
             LearnerState::AwaitingEpoch { accepted } => Some(accepted),
             _ => None,
         });
-        let known = cx.local.accepted_epoch.max(cx.local.late_promise);
+        let known = cx.local.epochs.accepted.max(cx.local.epochs.late_promise);
         let newest = accepted.fold(known.max(cx.local.options.standby.floor()), Epoch::max);
         // The configuration may be newer than the data, if those were deleted or restored. Its
         // version is a zxid, and that of the next one must be greater.
         let of_config = cx.local.configs.last_seen().version.epoch();
         let newest = newest.max(of_config.min(Epoch(newest.0 + limits::EPOCHS_AHEAD)));
         let epoch = match cx.local.is_standalone() {
-            true => cx.local.accepted_epoch,
+            true => cx.local.epochs.accepted,
             false => newest.next(),
         };
-        cx.local.accepted_epoch = epoch;
+        cx.local.epochs.accepted = epoch;
         for (link, learner) in &mut self.learners {
             learner.state = LearnerState::AwaitingAckEpoch;
             let leader = learner.answer;
@@ -149,14 +149,14 @@ impl Leader {
     /// one any more. The leader's own history becomes the start of the new epoch.
     fn open_epoch(&mut self, cx: &mut Context<'_>) {
         if !cx.local.is_standalone() {
-            cx.local.current_epoch = cx.local.accepted_epoch;
+            cx.local.epochs.current = cx.local.epochs.accepted;
         }
         if cx.local.configs.last_seen().version == Zxid::ZERO {
             cx.local.see_config(
                 cx.local
                     .configs
                     .committed()
-                    .with_version(cx.local.current_epoch.start()),
+                    .with_version(cx.local.epochs.current.start()),
                 cx.effects,
             );
         }
@@ -166,7 +166,7 @@ impl Leader {
         // follower that has not got NEWLEADER yet.
         if !cx.local.is_standalone() {
             cx.effects
-                .push(Effect::SaveCurrentEpoch(cx.local.current_epoch));
+                .push(Effect::SaveCurrentEpoch(cx.local.epochs.current));
         }
     }
 
@@ -255,10 +255,10 @@ impl Leader {
         while let Some(proposal) = cx.local.history.apply_next() {
             cx.effects.push(Notice::Commit(proposal));
         }
-        let start = cx.local.current_epoch.start().max(cx.local.history.last());
+        let start = cx.local.epochs.current.start().max(cx.local.history.last());
         self.phase = Phase::Broadcast(Proposals::new(start, cx.local.last_counter));
         self.ping_at = cx.now.after(cx.local.timing.beat_ms());
-        cx.local.vote.peer_epoch = cx.local.current_epoch;
+        cx.local.elections.vote.peer_epoch = cx.local.epochs.current;
         cx.local.activate_last_seen_config(cx.effects);
         let links: Vec<LinkId> = self
             .learners
@@ -272,7 +272,7 @@ impl Leader {
         self.synchronize_waiting(cx);
         cx.effects.push(Effect::RoleChanged(RoleInfo {
             state: PeerState::Leading,
-            epoch: cx.local.current_epoch,
+            epoch: cx.local.epochs.current,
             leader: Some(cx.local.my_id),
             why: "a quorum has the history".into(),
         }));

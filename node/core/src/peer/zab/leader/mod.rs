@@ -399,17 +399,17 @@ impl Leader {
         let state = if matches!(self.phase, Phase::Discovery) {
             LearnerState::AwaitingEpoch { accepted }
         } else {
-            let (epoch, leader) = (cx.local.accepted_epoch, earlier::answer(info));
+            let (epoch, leader) = (cx.local.epochs.accepted, earlier::answer(info));
             cx.effects.send(link, Packet::LeaderInfo { epoch, leader });
             LearnerState::AwaitingAckEpoch
         };
         if !matches!(self.phase, Phase::Discovery)
             && cx.local.configs.is_voter(info.id)
-            && accepted > cx.local.accepted_epoch
+            && accepted > cx.local.epochs.accepted
         {
             // It has promised a later epoch to a leader that was never established, so it can never
             // follow this one. Start a newer epoch.
-            cx.local.late_promise = cx.local.late_promise.max(accepted);
+            cx.local.epochs.late_promise = cx.local.epochs.late_promise.max(accepted);
             return Err(Leave::Look(
                 LeaveCause::LaterEpoch,
                 format!("voter {} has promised epoch {accepted}", info.id),
@@ -435,7 +435,7 @@ impl Leader {
             Phase::AwaitingEpochAcks | Phase::AwaitingOwnDisk
         );
         let more_recent =
-            |epoch| (epoch, last_zxid) > (cx.local.current_epoch, cx.local.history.last());
+            |epoch| (epoch, last_zxid) > (cx.local.epochs.current, cx.local.history.last());
         let refused = counting && current_epoch.is_some_and(more_recent);
         let Some(learner) = self.learners.get_mut(&link) else {
             return Ok(());
@@ -467,11 +467,11 @@ impl Leader {
             return Ok(());
         };
         if learner.state == LearnerState::AwaitingNewLeaderAck {
-            if mutant!(Zk4685) && zxid != cx.local.current_epoch.start() {
+            if mutant!(Zk4685) && zxid != cx.local.epochs.current.start() {
                 let why = format!("learner {} sent the ack of {zxid} first", learner.id);
                 return Err(Leave::protocol(why));
             }
-            if zxid != cx.local.current_epoch.start() {
+            if zxid != cx.local.epochs.current.start() {
                 if zxid > cx.local.history.last() {
                     return self.drop_link(cx, link, DropCause::Protocol);
                 }

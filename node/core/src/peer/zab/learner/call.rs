@@ -100,7 +100,7 @@ impl Learner {
     }
 
     fn greeting(&self, local: &Local, to: ServerId) -> Packet {
-        let accepted_epoch = local.accepted_epoch;
+        let accepted_epoch = local.epochs.accepted;
         let info = LearnerInfo {
             wants_master: to != self.leader,
             ..LearnerInfo::offer(local.my_id, local.version_for(to))

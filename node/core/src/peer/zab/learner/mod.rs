@@ -129,7 +129,7 @@ impl Learner {
             relay: None,
             search: Search::new(at, cx.local),
             state: State::AwaitingRetry { at },
-            epoch: cx.local.current_epoch,
+            epoch: cx.local.epochs.current,
             calls_until: at.after(cx.local.connect_ms()),
             answers_by: at.after(cx.local.connect_ms()),
             silence: Silence::new(cx.now),
@@ -187,7 +187,7 @@ impl Learner {
             // It pings from the beginning. On a slow disk it may pause, and then it gets more time
             // with each attempt.
             _ if self.feature_level.has(Extension::EarlyPings) => {
-                let ms = timing.doubled(timing.silence_min_ms, local.slow_attempts);
+                let ms = timing.doubled(timing.silence_min_ms, local.elections.slow_attempts);
                 self.silence.ends_after(ms)
             }
             State::AwaitingUpToDate => self.silence.ends_after(timing.sync_ms()),
@@ -399,19 +399,19 @@ impl Learner {
         if self.state == State::AwaitingOwnDisk
             && (cx.local.history.is_durable_to(self.needed) || mutant!(Zk4646))
         {
-            cx.local.current_epoch = self.epoch;
+            cx.local.epochs.current = self.epoch;
             if cx.local.keeps_disk {
                 cx.effects
-                    .push(Effect::SaveCurrentEpoch(cx.local.current_epoch));
-                cx.local.owes_epoch = false;
+                    .push(Effect::SaveCurrentEpoch(cx.local.epochs.current));
+                cx.local.epochs.owes_current = false;
             }
-            self.send(Packet::Ack(cx.local.current_epoch.start()), cx.effects);
+            self.send(Packet::Ack(cx.local.epochs.current.start()), cx.effects);
             self.state = State::AwaitingUpToDate;
             self.silence.heard(cx.now);
         }
         let early = mutant!(Zk4685 | EarlyAck) && self.state == State::AwaitingOwnDisk;
         if matches!(self.state, State::AwaitingUpToDate | State::Broadcasting) || early {
-            if cx.local.owes_epoch {
+            if cx.local.epochs.owes_current {
                 // The epoch may be saved only after its whole history, and that is how each
                 // connection begins.
                 return Err(Leave::look(
@@ -578,7 +578,7 @@ impl Learner {
     /// vote that did not matter; with one it is bound by the promise. The leader hears of it when
     /// this server connects again, and starts a later epoch.
     fn check_promise(&self, local: &Local) -> Result<(), Leave> {
-        let accepted = local.accepted_epoch;
+        let accepted = local.epochs.accepted;
         if accepted > self.epoch && local.configs.is_voter(local.my_id) {
             return Err(Leave::Look(
                 LeaveCause::LaterEpoch,

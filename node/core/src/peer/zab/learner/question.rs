@@ -46,12 +46,12 @@ impl Learner {
             return Ok(());
         }
         self.ask(cx);
-        let votes_from = cx.local.votes_from;
+        let votes_from = cx.local.loss.votes_from;
         let has_quorum = matches!(self.question, Question::Answered(at) if at >= votes_from);
         if self.feature_level.has(Extension::ConfirmedAnswers)
             || matches!(self.question, Question::Answered(_))
         {
-            cx.local.is_restored |= cx.local.history.is_durable_to(self.needed);
+            cx.local.loss.is_restored |= cx.local.history.is_durable_to(self.needed);
             cx.local
                 .restore_by_leader(cx.now, (self.leader, has_quorum), cx.effects);
         }
@@ -64,7 +64,7 @@ impl Learner {
     }
 
     fn ask(&mut self, cx: &mut Context<'_>) {
-        let votes_from = cx.local.votes_from;
+        let votes_from = cx.local.loss.votes_from;
         let is_due = match self.question {
             Question::None => {
                 !self.feature_level.has(Extension::ConfirmedAnswers) || cx.now >= votes_from

@@ -71,12 +71,13 @@ impl Search {
     ) -> Option<ServerId> {
         let search_ms = local.timing.connect_ms;
         let wants_master = may_use_relay(local) && (self.wants_tree || prefers_master(local));
-        if !wants_master || local.setbacks % 2 == 1 || self.since.after(search_ms) <= now {
+        if !wants_master || local.elections.setbacks % 2 == 1 || self.since.after(search_ms) <= now
+        {
             return None;
         }
         let (all, place) = (followers(local, leader), place(local));
         let is_up = |id: &ServerId| {
-            local.links.get(id) != Some(&false)
+            local.elections.links.get(id) != Some(&false)
                 && !local.avoids(now, *id)
                 && !local.lag.avoids(now, *id)
         };
@@ -86,7 +87,7 @@ impl Search {
             return self.next_of(local, &up);
         }
         let own = own_master(local, leader);
-        if own == leader && !self.wants_tree && local.setbacks == 0 {
+        if own == leader && !self.wants_tree && local.elections.setbacks == 0 {
             return None;
         }
         Some(own)
@@ -223,7 +224,10 @@ impl Learner {
             (Some(better), Packet::LeaderInfo { epoch, .. }) if *epoch >= self.epoch => {
                 // An observer opens its election connections only in an election, so what it knows
                 // of this one is outdated.
-                cx.local.links.retain(|id, is_up| *id != better || *is_up);
+                cx.local
+                    .elections
+                    .links
+                    .retain(|id, is_up| *id != better || *is_up);
                 if let Some(slow) = self.slow_master(cx) {
                     cx.local.note_slow_master(cx.now, slow);
                     let why = format!("it lags behind observer master {slow}, and tries another");

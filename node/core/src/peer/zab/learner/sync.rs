@@ -128,14 +128,15 @@ impl Learner {
         if self.feature_level.has(Extension::EarlyPings) {
             self.silence.expect(cx.now, cx.local.timing.beat_ms());
         }
-        if self.relay.is_some() && epoch < cx.local.accepted_epoch {
+        if self.relay.is_some() && epoch < cx.local.epochs.accepted {
             self.leave_lagging_relay(cx);
             return Ok(());
         }
         // Only voters are bound by a promise; an observer may just have heard of a later epoch.
-        if epoch < cx.local.accepted_epoch && cx.local.configs.is_voter(cx.local.my_id) {
-            let accepted = cx.local.accepted_epoch;
-            cx.local.refused = Some((self.leader, cx.now.after(cx.local.timing.dial_pause_ms)));
+        if epoch < cx.local.epochs.accepted && cx.local.configs.is_voter(cx.local.my_id) {
+            let accepted = cx.local.epochs.accepted;
+            cx.local.elections.refused =
+                Some((self.leader, cx.now.after(cx.local.timing.dial_pause_ms)));
             return Err(Leave::Look(
                 LeaveCause::LaterEpoch,
                 format!(
@@ -145,9 +146,9 @@ impl Learner {
             ));
         }
         (self.epoch, self.is_established) = (epoch, false);
-        let promised = epoch > cx.local.accepted_epoch;
+        let promised = epoch > cx.local.epochs.accepted;
         if promised {
-            cx.local.accepted_epoch = epoch;
+            cx.local.epochs.accepted = epoch;
             if cx.local.keeps_disk && !mutant!(EpochPromiseForgotten) {
                 cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
             }
@@ -165,7 +166,7 @@ impl Learner {
         self.send(
             Packet::AckEpoch {
                 last_zxid,
-                current_epoch: counts.then_some(cx.local.current_epoch),
+                current_epoch: counts.then_some(cx.local.epochs.current),
                 last_txn: last_txn.filter(|_| self.feature_level.has(Extension::Headers)),
             },
             cx.effects,
@@ -297,7 +298,7 @@ impl Learner {
             return Ok(());
         }
         self.state = State::Broadcasting;
-        cx.local.refusals = 0;
+        cx.local.elections.refusals = 0;
         let has_leases = self.feature_level.has(Extension::Leases);
         cx.local.lag.begin(cx.now, self.relay, has_leases);
         #[cfg(feature = "mutants")]
@@ -311,8 +312,8 @@ impl Learner {
                     .forget_between(applied, cx.local.history.applied());
             }
         }
-        self.send(Packet::Ack(cx.local.current_epoch.start()), cx.effects);
-        cx.local.vote.peer_epoch = cx.local.current_epoch;
+        self.send(Packet::Ack(cx.local.epochs.current.start()), cx.effects);
+        cx.local.elections.vote.peer_epoch = cx.local.epochs.current;
         if let Some(config) = self.config.take() {
             cx.local.activate_config(config.into(), cx.effects);
         }
@@ -324,7 +325,7 @@ impl Learner {
             } else {
                 PeerState::Following
             },
-            epoch: cx.local.current_epoch,
+            epoch: cx.local.epochs.current,
             leader: Some(self.leader),
             why: match self.relay {
                 Some(id) => format!("in sync with observer master {id}"),

@@ -1,9 +1,9 @@
 //! Gives up a leader whose bytes only trickle in, if the other voters are much faster.
 //!
-//! Bytes that arrive count as life. So suppose the network card of leader 3 drops to 100 kbit/s: it
-//! would lead for ever, and commit next to nothing. But a large write on links that are slow for
-//! all looks the same from here, and an election would only lose it. So a follower whose lease is
-//! older than `syncLimit` finds out, by probes over its election connections.
+//! Any arriving byte resets the timeout. So suppose the network card of leader 3 drops to 100
+//! kbit/s: it would lead for ever, and commit next to nothing. But a large write on links that are
+//! slow for all looks the same from here, and an election would only lose it. So a follower whose
+//! lease is older than `syncLimit` finds out, by probes over its election connections.
 //!
 //! ```text
 //!   the lease is fresh ──► it is late ──syncLimit──► probes ──a quorum is much faster than the leader──► leave
@@ -176,8 +176,9 @@ impl Learner {
         from: ServerId,
         n: &Notification,
     ) -> Result<(), Leave> {
-        let has_left =
-            from == self.leader && n.state == PeerState::Looking && n.round > cx.local.round;
+        let has_left = from == self.leader
+            && n.state == PeerState::Looking
+            && n.round > cx.local.elections.round;
         let ping_due = self
             .silence
             .last_beat()
@@ -197,8 +198,8 @@ impl Learner {
     /// give the leader its quorum back.
     fn give_up(&self, now: Time, local: &mut Local) -> Leave {
         let (leader, until) = (self.leader, now.after(local.timing.sync_ms()));
-        local.refused = Some((leader, until));
-        local.avoided.insert(leader, until);
+        local.elections.refused = Some((leader, until));
+        local.elections.avoided.insert(leader, until);
         Leave::Look(
             LeaveCause::Slow,
             format!(

@@ -37,7 +37,7 @@ impl Relay {
                 _ => {}
             };
         };
-        let (learner, start) = (&mut observer.learner, cx.local.current_epoch.start());
+        let (learner, start) = (&mut observer.learner, cx.local.epochs.current.start());
         match (learner.state, packet) {
             (
                 LearnerState::AwaitingAckEpoch,
@@ -104,7 +104,7 @@ impl Relay {
             (cx.now, silent_at),
         );
         learner.feature_level = info.feature_level().min(self.feature_level);
-        let (epoch, leader) = (cx.local.current_epoch, learner.feature_level.answer());
+        let (epoch, leader) = (cx.local.epochs.current, learner.feature_level.answer());
         cx.effects.send(link, Packet::LeaderInfo { epoch, leader });
         let [reorders, copes] = [self.feature_level, learner.feature_level]
             .map(|it| it.has(Extension::ConfirmedAnswers));
@@ -168,7 +168,7 @@ pub(super) fn awaits_history(learner: &LearnerLink, local: &Local) -> Option<Zxi
         true => NO_HISTORY,
         false => last_zxid,
     };
-    (last_zxid <= local.history.applied().max(local.current_epoch.start())).then_some(shared)
+    (last_zxid <= local.history.applied().max(local.epochs.current.start())).then_some(shared)
 }
 
 /// True if an observer can learn from this server. A voter needs the leader, and one that knows
@@ -177,7 +177,7 @@ fn admits(cx: &mut Context<'_>, accepted: Epoch, info: &LearnerInfo) -> bool {
     can_be_master(cx.local)
         && info.id != cx.local.my_id
         && !cx.local.configs.is_voter(info.id)
-        && accepted <= cx.local.current_epoch
+        && accepted <= cx.local.epochs.current
         && !cx.local.is_behind_list_of(info, cx.effects)
 }
 

@@ -30,7 +30,8 @@ static QUEUE: Queue = Queue::new(limits::LOG_OUTPUT_BYTES);
 static IS_STARTED: AtomicBool = AtomicBool::new(false);
 
 /// Starts the log of this process, and a thread that follows `zoo_cfg`. A file can hang, so no
-/// other work waits for that thread.
+/// other work waits for that thread. Unlike the other keys that a server follows, the level must
+/// also change while the data loads.
 pub fn start(zoo_cfg: &Path) -> anyhow::Result<()> {
     start_writing()?;
     let zoo_cfg = zoo_cfg.to_owned();

@@ -45,7 +45,7 @@ use crate::metrics::Metrics;
 use crate::ports::{Ensemble, open_client_ports, open_quorum_ports};
 use crate::promotion;
 use crate::restart::{self, Diverged};
-use crate::shared::{Freshness, Shared};
+use crate::shared::{Freshness, Intake, Shared, Sites};
 use crate::signals::{self, Signals};
 use crate::status::{MemoryUse, Status};
 use crate::stopping::{self, Order};
@@ -248,24 +248,25 @@ fn load(
         last_touches: Mutex::new(Vec::new()),
         serving: AtomicBool::new(false),
         freshness: Freshness::new(started),
-        write_queue: Default::default(),
-        long_reports: Arc::default(),
-        long_reads: Default::default(),
         replies: Default::default(),
-        readers: Default::default(),
         sampler: Sampler::new(started),
         was_snapshot_overtaken: false.into(),
-        next_word: Default::default(),
-        outstanding: Default::default(),
         status: Mutex::new(first_status(&config, &server, memory)),
         reconfigured: Default::default(),
-        leaving: Default::default(),
-        admitted_sites: Default::default(),
-        visits: Mutex::default(),
-        home: Mutex::new(crate::sites::Home::new(started)),
+        intake: Intake {
+            admission: Admission::new(&config.sessions),
+            outstanding: Default::default(),
+            write_queue: Default::default(),
+        },
+        sites: Sites {
+            admitted: Default::default(),
+            visits: Mutex::default(),
+            home: Mutex::new(crate::sites::Home::new(started)),
+            leaving: Default::default(),
+        },
+        turns: Default::default(),
         addresses: Addresses::new(resolver),
         metrics: metrics(started, start.effort),
-        admission: Admission::new(&config.sessions),
         memory: Memory::new(memory.budget.of(Share::Clients)),
         passwords: Passwords::new(&config),
         given_file: call.zoo_cfg.clone(),

@@ -73,12 +73,8 @@ pub struct Shared {
     pub serving: AtomicBool,
     /// Time until which reads may be answered.
     pub freshness: Freshness,
-    /// Requests of all clients that wait for the driver.
-    pub outstanding: Outstanding,
-    /// Connections that wait for room among them.
-    pub write_queue: WriteQueue,
-    /// Limits for the number of connections.
-    pub admission: Admission,
+    /// What lets connections and their writes in.
+    pub intake: Intake,
     /// Memory that clients take up.
     pub memory: Memory,
     /// Large replies that several of them read.
@@ -87,30 +83,53 @@ pub struct Shared {
     pub status: Mutex<Status>,
     /// Signals that the status has other configurations.
     pub reconfigured: watch::Sender<()>,
+    /// What this server knows of its sites, or of its home.
+    pub(crate) sites: Sites,
+    /// The addresses of the other servers.
+    pub addresses: Arc<Addresses>,
+    /// Counters.
+    pub metrics: Metrics,
+    /// What costly work waits for.
+    pub turns: Turns,
+    /// Samples of requests, while somebody runs `zke top`.
+    pub(crate) sampler: Sampler,
+    /// Options for building a tree.
+    pub tree_options: TreeOptions,
+}
+
+/// The gates for connections and for their writes.
+pub struct Intake {
+    /// Limits for the number of connections.
+    pub admission: Admission,
+    /// Requests of all clients that wait for the driver.
+    pub outstanding: Outstanding,
+    /// Connections that wait for room among them.
+    pub write_queue: WriteQueue,
+}
+
+/// A server uses the fields for home, or those for a site.
+pub(crate) struct Sites {
     /// At home: the sites that may call.
-    pub(crate) admitted_sites: watch::Sender<AdmittedSites>,
+    pub(crate) admitted: watch::Sender<AdmittedSites>,
     /// At home: their last lines.
     pub(crate) visits: Mutex<Visits>,
     /// At a site: its view of home.
     pub(crate) home: Mutex<Home>,
     /// At a site: signals that it is told to stop, so that home hears of that.
     pub(crate) leaving: Notify,
-    /// The addresses of the other servers.
-    pub addresses: Arc<Addresses>,
-    /// Counters.
-    pub metrics: Metrics,
+}
+
+/// Keeps work that takes long from running side by side, and so from taking all cores.
+#[derive(Default)]
+pub struct Turns {
     /// Held while a long report for an administrator is made.
     pub long_reports: Arc<tokio::sync::Mutex<()>>,
     /// Held while a reply is made in pieces.
     pub long_reads: tokio::sync::Mutex<()>,
     /// Places for the superuser's reads of the history.
     pub readers: Readers,
-    /// Samples of requests, while somebody runs `zke top`.
-    pub(crate) sampler: Sampler,
     /// When `mntr` may be answered next.
     pub next_word: tokio::sync::Mutex<Option<Instant>>,
-    /// Options for building a tree.
-    pub tree_options: TreeOptions,
 }
 
 impl Shared {

@@ -88,7 +88,7 @@ fn announce(shared: &Shared) -> Duration {
     let delay = shared.config.shutdown_delay.unwrap_or_default();
     let mut status = shared.status.lock();
     status.stage = Stage::Announced;
-    shared.leaving.notify_one();
+    shared.sites.leaving.notify_one();
     let is_recent = |at: Instant| at.elapsed() < delay;
     match status.serving || status.served_until.is_some_and(is_recent) {
         true => delay,

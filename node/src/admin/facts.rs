@@ -65,9 +65,9 @@ pub(crate) fn sight(shared: &Shared) -> Sight<'_> {
             watches,
             memory: shared.memory.held(),
             memory_max: shared.memory.limit(),
-            writes: shared.outstanding.bytes(),
-            connections_max: shared.admission.limit(),
-            of_address: shared.admission.most_of_one_address(),
+            writes: shared.intake.outstanding.bytes(),
+            connections_max: shared.intake.admission.limit(),
+            of_address: shared.intake.admission.most_of_one_address(),
             of_address_max: Some(sessions.max_client_connections).filter(|most| *most > 0),
             request_max: sessions.frame_max_bytes,
         },
@@ -381,7 +381,7 @@ pub(crate) async fn long_report<T: Send + 'static>(
     shared: &Arc<Shared>,
     report: impl FnOnce(&Shared) -> T + Send + 'static,
 ) -> Option<T> {
-    let only = shared.long_reports.clone().lock_owned().await;
+    let only = shared.turns.long_reports.clone().lock_owned().await;
     let shared = shared.clone();
     let run = move || {
         let _only = only;

@@ -67,7 +67,7 @@ pub(crate) async fn answer(command: Command, argument: Vec<u8>, shared: &Arc<Sha
     match commands::is_long(word) {
         true => facts::long_report(shared, make).await.unwrap_or_default(),
         false if matches!(command, Command::Mntr | Command::Hash) => {
-            facts::paced(&shared.next_word, || make(shared)).await
+            facts::paced(&shared.turns.next_word, || make(shared)).await
         }
         false => make(shared),
     }
@@ -227,10 +227,15 @@ fn summary(shared: &Shared, status: &Status) -> String {
 fn site_lines(shared: &Shared, status: &Status) -> String {
     let now = std::time::Instant::now();
     match shared.config.site_dir() {
-        Some(_) => shared.home.lock().contact(now, status.into()).to_string(),
+        Some(_) => shared
+            .sites
+            .home
+            .lock()
+            .contact(now, status.into())
+            .to_string(),
         None => {
-            let admitted = shared.admitted_sites.borrow();
-            shared.visits.lock().lines(now, &admitted.sites)
+            let admitted = shared.sites.admitted.borrow();
+            shared.sites.visits.lock().lines(now, &admitted.sites)
         }
     }
 }

@@ -186,7 +186,7 @@ impl Clients for LocalClients {
                     took,
                 });
             }
-            self.shared.outstanding.answered(&write);
+            self.shared.intake.outstanding.answered(&write);
             if !write.reads.is_empty() {
                 self.before_reads = Some((write, took));
             }

@@ -286,7 +286,7 @@ impl Driver {
             Message::Configured(live) => {
                 self.server.set_session_grace(live.session_grace);
                 self.server.set_near_servers(live.near_servers);
-                self.shared.admitted_sites.send_replace(live.sites);
+                self.shared.sites.admitted.send_replace(live.sites);
                 if self.shared.config.access.extensions {
                     self.shared.replica.write().zone = live.zone.map(Into::into);
                 }
@@ -341,7 +341,7 @@ impl Driver {
         for (session, connection, writes) in self.abandoned.extract_if(.., is_done) {
             writes
                 .iter()
-                .for_each(|write| self.shared.outstanding.answered(write));
+                .for_each(|write| self.shared.intake.outstanding.answered(write));
             self.audit
                 .iter_mut()
                 .for_each(|it| it.lost(session, connection));

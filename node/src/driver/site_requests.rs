@@ -43,7 +43,7 @@ impl Driver {
 
     /// As much as a follower forwards for its own clients.
     pub(super) fn room_for_sites(&self) -> usize {
-        self.shared.outstanding.forwarded_limit()
+        self.shared.intake.outstanding.forwarded_limit()
     }
 }
 

@@ -256,7 +256,7 @@ impl<'a> Session<'a> {
         let (connection, count) = (&self.connection, bodies.len());
         let session = SessionId(connection.session.load(Ordering::Acquire));
         for body in bodies.into_iter().map(BytesMut::freeze) {
-            self.wait_until(|| self.shared.outstanding.admit_write(body.len(), true))?;
+            self.wait_until(|| self.shared.intake.outstanding.admit_write(body.len(), true))?;
             connection.outbox.lock().unanswered.write(op, body.len());
             self.xid = self.xid % i32::MAX + 1;
             let write = WriteRequest {

@@ -40,7 +40,7 @@ impl Position {
         shared: &Arc<Shared>,
         from: Zxid,
     ) -> Result<LogPart, ErrorCode> {
-        let place = take_place(&shared.readers.log).await?;
+        let place = take_place(&shared.turns.readers.log).await?;
         let newest = newest(shared).await?;
         let (shared, mut bookmark) = (shared.clone(), std::mem::take(&mut self.bookmark));
         let (part, bookmark) = on_thread(move || {
@@ -89,7 +89,7 @@ enum Source {
 
 impl Download {
     async fn begin(shared: &Arc<Shared>, not_after: Zxid) -> Result<Self, ErrorCode> {
-        let place = take_place(&shared.readers.snapshots).await?;
+        let place = take_place(&shared.turns.readers.snapshots).await?;
         let new = |zxid, estimated_bytes, source, ready| Self {
             zxid,
             estimated_bytes,

@@ -31,7 +31,7 @@ impl Task {
     /// now. `None` if the connection must end.
     pub(super) async fn long_read(&mut self) -> Option<()> {
         let (shared, asked) = (self.shared.clone(), Instant::now());
-        let _only = self.in_line(pin!(shared.long_reads.lock())).await?;
+        let _only = self.in_line(pin!(shared.turns.long_reads.lock())).await?;
         let first = self
             .in_line(pin!(threads::join_low_priority_queue()))
             .await?;

@@ -45,6 +45,7 @@ impl Task {
             .filter(|cost| unanswered.has_room_for_read(*cost))
             .filter(|cost| {
                 self.shared
+                    .intake
                     .outstanding
                     .admit_read(*cost, self.room_for_reads())
             })

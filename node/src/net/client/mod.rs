@@ -94,7 +94,7 @@ pub async fn listen(
         let Some((stream, peer)) = crate::net::accept(&listener).await else {
             continue;
         };
-        let place = shared.admission.admit(peer.ip());
+        let place = shared.intake.admission.admit(peer.ip());
         if place.is_none_or(|place| place == Place::Reserved) {
             shared.metrics.reached(Limit::Connections, &peer);
         }
@@ -248,7 +248,7 @@ impl Drop for Task {
         }
         let is_dropped = has_overflowed || connection.held.is_given_up();
         shared.metrics.counted.dropped.add(is_dropped.into());
-        shared.admission.leave(self.place);
+        shared.intake.admission.leave(self.place);
         shared.last_touches.lock().extend(connection.take_touch());
         if shared.connections.lock().remove(&connection.id).is_none() {
             shared.word_callers.lock().remove(&connection.id);
@@ -467,7 +467,11 @@ impl Task {
         if self.place != Place::Surplus {
             return false;
         }
-        let place = self.shared.admission.settle(self.connection.peer.ip());
+        let place = self
+            .shared
+            .intake
+            .admission
+            .settle(self.connection.peer.ip());
         self.place = place.unwrap_or(self.place);
         place.is_some()
     }

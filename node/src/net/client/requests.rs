@@ -126,7 +126,7 @@ impl Task {
         let frame = self.input.split_to(len).freeze();
         match ConnectRequest::decode(frame) {
             Ok(mut request) => {
-                let Some(place) = self.shared.admission.begin_session(self.place) else {
+                let Some(place) = self.shared.intake.admission.begin_session(self.place) else {
                     self.shared.metrics.counted.rejected.add(1);
                     return self.end();
                 };
@@ -563,10 +563,11 @@ impl Task {
     /// room of its own, so it need not wait for its turn.
     fn admit(&mut self, bytes: usize, outbox: &Outbox) -> bool {
         let is_first = outbox.unanswered.is_empty();
-        let is_next = self.shared.write_queue.is_next(self.connection.id);
-        let mut is_admitted = is_next && self.shared.outstanding.admit_write(bytes, is_first);
+        let is_next = self.shared.intake.write_queue.is_next(self.connection.id);
+        let mut is_admitted =
+            is_next && self.shared.intake.outstanding.admit_write(bytes, is_first);
         if is_first && !is_admitted && bytes < limits::UNCOUNTED_BYTES {
-            is_admitted = self.shared.outstanding.admit_small_write(bytes);
+            is_admitted = self.shared.intake.outstanding.admit_small_write(bytes);
         }
         self.set_queued(is_first && !is_admitted);
         is_admitted
@@ -575,8 +576,8 @@ impl Task {
     /// Joins or leaves the queue of connections that wait for room.
     pub(super) fn set_queued(&mut self, is_queued: bool) {
         match (std::mem::replace(&mut self.is_queued, is_queued), is_queued) {
-            (false, true) => self.shared.write_queue.join(self.connection.clone()),
-            (true, false) => self.shared.write_queue.leave(self.connection.id),
+            (false, true) => self.shared.intake.write_queue.join(self.connection.clone()),
+            (true, false) => self.shared.intake.write_queue.leave(self.connection.id),
             (false, false) | (true, true) => {}
         }
     }

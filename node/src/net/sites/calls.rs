@@ -82,7 +82,7 @@ async fn exchange_lines(shared: &Arc<Shared>) -> io::Result<Ended> {
             return Ok(Ended::ByHome);
         }
         // Home takes a member that falls silent without a word for one that serves old data.
-        let is_leaving = timeout(REPORT_EVERY, shared.leaving.notified())
+        let is_leaving = timeout(REPORT_EVERY, shared.sites.leaving.notified())
             .await
             .is_ok();
         if !is_leaving && read_files(shared).await? != call.files {
@@ -93,7 +93,12 @@ async fn exchange_lines(shared: &Arc<Shared>) -> io::Result<Ended> {
 
 fn note(shared: &Shared, reply: Reply, error: Option<&io::Error>) {
     let applied = shared.replica.read().last_zxid();
-    if !shared.home.lock().note(Instant::now(), reply, applied) {
+    if !shared
+        .sites
+        .home
+        .lock()
+        .note(Instant::now(), reply, applied)
+    {
         return;
     }
     let error = error.map(tracing::field::display);
@@ -128,7 +133,7 @@ impl Call {
         let connector = TlsConnector::from(config);
         // Each call begins at another address, because a voter that answers may not serve.
         let mut addresses = files.addresses.clone();
-        let turn = shared.home.lock().next_turn();
+        let turn = shared.sites.home.lock().next_turn();
         addresses.rotate_left(turn % files.addresses.len());
         let attempts = addresses.into_iter().map(|(host, port)| {
             let (shared, connector) = (shared.clone(), connector.clone());
@@ -158,7 +163,12 @@ impl Call {
             learns,
             id: u8::try_from(id.0).map_err(|_| io::Error::other("myid is above 255"))?,
             edition: self.files.edition.clone(),
-            progress: shared.home.lock().contact(Instant::now(), own).progress,
+            progress: shared
+                .sites
+                .home
+                .lock()
+                .contact(Instant::now(), own)
+                .progress,
         };
         let exchange = async {
             send_line(&mut self.wire, hello).await?;

@@ -56,7 +56,7 @@ impl SitePort {
     /// Serves for ever.
     pub(crate) async fn run(self) {
         let (this, mut live) = (Arc::new(self), None);
-        let mut wanted = this.shared.admitted_sites.subscribe();
+        let mut wanted = this.shared.sites.admitted.subscribe();
         loop {
             let port = Some(wanted.borrow_and_update().clone());
             let port = port.filter(|it| !it.sites.is_empty()).map(|it| it.port);
@@ -132,7 +132,7 @@ impl SitePort {
     }
 
     fn admission(&self, fingerprint: &str, id: u8) -> Option<Admission> {
-        let admitted = self.shared.admitted_sites.borrow();
+        let admitted = self.shared.sites.admitted.borrow();
         admitted.find(fingerprint, id).cloned()
     }
 
@@ -164,7 +164,7 @@ impl SitePort {
         }
         let greeting = timeout(self.time_limit, greeting(&mut caller)).await??;
         let (fingerprint, id) = (caller.fingerprint, caller.hello.id);
-        let mut admitted = self.shared.admitted_sites.subscribe();
+        let mut admitted = self.shared.sites.admitted.subscribe();
         let revoked = async move {
             let is_gone = admitted.wait_for(|it| it.find(&fingerprint, id).is_none());
             drop(is_gone.await);
@@ -196,6 +196,7 @@ impl SitePort {
                     false => Reception::Outdated,
                 };
                 shared
+                    .sites
                     .visits
                     .lock()
                     .note(Instant::now(), &site, hello.clone());

@@ -21,6 +21,7 @@ use crate::report::say;
 use crate::tools;
 pub use spec::{Kind, Spec};
 
+mod damage;
 mod observer_masters;
 mod spec;
 mod surroundings;

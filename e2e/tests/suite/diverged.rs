@@ -93,7 +93,7 @@ fn start_with_flipped_bit(spec: &Spec, odd: u32, megabytes: usize) -> Result<Ens
         .created()?;
     for server in &ensemble.servers {
         wait_for("the write in the log", MAX_WAIT, || {
-            Ok(find_in_log(server).ok())
+            Ok(server.find_in_log(PATH).ok())
         })?;
     }
     for n in 0..megabytes {
@@ -115,7 +115,7 @@ fn start_with_flipped_bit(spec: &Spec, odd: u32, megabytes: usize) -> Result<Ens
         }
     }
     ensemble.kill_all()?;
-    flip_bit(ensemble.server(odd))?;
+    ensemble.server(odd).flip_bit(PATH)?;
     // Among equal histories, the greatest id wins.
     for id in [3, 2] {
         ensemble.server(id).start()?;
@@ -127,27 +127,6 @@ fn start_with_flipped_bit(spec: &Spec, odd: u32, megabytes: usize) -> Result<Ens
 
 fn connect(server: &Server) -> Result<Client> {
     Client::connect(server.address(), Duration::from_secs(30))
-}
-
-/// The log's content, and the place of the path in it.
-fn find_in_log(server: &Server) -> Result<(Vec<u8>, usize)> {
-    let log = fs::read(server.data_dir().join(LOG))?;
-    let at = log
-        .windows(PATH.len())
-        .take(4096)
-        .position(|it| it == PATH.as_bytes());
-    Ok((log, at.context("the log lacks the write")?))
-}
-
-fn flip_bit(server: &Server) -> Result<()> {
-    let (mut log, at) = find_in_log(server)?;
-    log[at + 1] ^= 1;
-    // Before the path stand the record's checksum and length, the transaction's header, and the
-    // path's length.
-    let (head, rest) = log[at - 48..].split_at_mut(12);
-    let txn = &rest[..u32::from_be_bytes(head[8..].try_into()?) as usize];
-    head[4..8].copy_from_slice(&simd_adler32::adler32(&txn).to_be_bytes());
-    Ok(fs::write(server.data_dir().join(LOG), log)?)
 }
 
 const PATH: &str = "/primary-db";

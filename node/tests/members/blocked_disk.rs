@@ -383,7 +383,7 @@ fn a_server_whose_disk_hangs_in_an_election_answers_no_client_whose_session_has_
     let mut ensemble = Ensemble::start_with(5, "minSessionTimeout=400\n");
     let leader = ensemble.leader().unwrap();
     let followers: Vec<usize> = (1..=5).filter(|id| *id != leader).collect();
-    let mut witness = ensemble.client(followers[1]);
+    let mut onlooker = ensemble.client(followers[1]);
     let mut client = ensemble.client_for(followers[0], 900);
     let ephemeral = Request::Create(CreateRequest {
         op: OpCode::Create,
@@ -396,8 +396,8 @@ fn a_server_whose_disk_hangs_in_an_election_answers_no_client_whose_session_has_
     client.send(&ephemeral).unwrap();
     assert_eq!(client.answer().unwrap(), 0);
     let path = "/lock".to_owned();
-    witness.send(&Request::Sync { path }).unwrap();
-    assert_eq!(witness.answer().unwrap(), 0);
+    onlooker.send(&Request::Sync { path }).unwrap();
+    assert_eq!(onlooker.answer().unwrap(), 0);
     let disk = ensemble.disk(followers[0]);
     disk.set_faults(|faults| faults.hangs = true);
     let stopping = ensemble.tell_to_stop(leader);
@@ -406,7 +406,7 @@ fn a_server_whose_disk_hangs_in_an_election_answers_no_client_whose_session_has_
         assert!(!is_gone, "it is answered though its node is deleted");
         assert!(begun.elapsed() < Duration::from_secs(10), "it is kept");
         pace(Duration::from_millis(20));
-        is_gone = matches!(witness.exists("/lock"), Ok(false));
+        is_gone = matches!(onlooker.exists("/lock"), Ok(false));
     }
     stopping.join().unwrap().unwrap();
 }

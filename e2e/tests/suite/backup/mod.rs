@@ -2,9 +2,9 @@
 
 mod contenders;
 mod fronts;
+mod recorder;
 mod stores;
 pub(crate) mod trees;
-mod witness;
 
 mod admin;
 mod bucket;

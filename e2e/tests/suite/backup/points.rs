@@ -12,8 +12,8 @@ use e2e::servers::{Ensemble, Kind, MAX_WAIT, wait_for};
 use e2e::zke::{Shipper, Zke};
 use node_client::{Acl, Stat, Zxid};
 
+use super::recorder::Recorder;
 use super::trees::{ensure_same, exported, seeded, served, voters};
-use super::witness::Witness;
 
 #[test]
 fn a_restore_to_any_zxid_equals_the_record_of_the_clients() -> Result<()> {
@@ -68,7 +68,7 @@ fn record(
     ensemble: &mut Ensemble,
     kills: usize,
     halfway: impl Fn() -> Result<()>,
-) -> Result<Vec<Witness>> {
+) -> Result<Vec<Recorder>> {
     let (members, changes, stop) = (
         &ensemble.addresses(),
         &AtomicUsize::new(0),
@@ -82,7 +82,7 @@ fn record(
     };
     std::thread::scope(|scope| {
         let clients = [0, 1, 2, 3]
-            .map(|number| scope.spawn(move || Witness::run(number, members, changes, stop)));
+            .map(|number| scope.spawn(move || Recorder::run(number, members, changes, stop)));
         let killed = (0..kills).try_for_each(|round| {
             progress()?;
             if round == kills / 2 {
@@ -102,7 +102,7 @@ fn record(
     })
 }
 
-fn check_point(backup: &Zke, record: &[Witness], zxid: i64, kind: Kind) -> Result<()> {
+fn check_point(backup: &Zke, record: &[Recorder], zxid: i64, kind: Kind) -> Result<()> {
     let point = backup.with(&["--at", &format!("{zxid:#x}")]);
     ensure_same(&tree_at(record, zxid), &exported(&point)?).context("the export")?;
 
@@ -121,11 +121,11 @@ fn check_point(backup: &Zke, record: &[Witness], zxid: i64, kind: Kind) -> Resul
 
     let mut client = Client::connect(new.servers[0].address(), MAX_WAIT)?;
     client.authenticate("super:test")?;
-    for witness in record.iter().filter(|it| !it.at(zxid).is_empty()) {
-        let queue = format!("{}/queue-", witness.root);
+    for recorder in record.iter().filter(|it| !it.at(zxid).is_empty()) {
+        let queue = format!("{}/queue-", recorder.root);
         let create = Request::create(&queue, b"", &[Acl::open()], flags::SEQUENTIAL);
         let (name, stat) = client.call(&create)?.created()?;
-        let mut given = witness.states.values().flat_map(Tree::keys);
+        let mut given = recorder.states.values().flat_map(Tree::keys);
         ensure!(
             given.all(|old| *old < name),
             "the number of {name} has gone back"
@@ -137,15 +137,15 @@ fn check_point(backup: &Zke, record: &[Witness], zxid: i64, kind: Kind) -> Resul
 
 /// The subtree with the fixes of docs/reference/backup.md: no ephemeral nodes, and numbers above
 /// all that the client has seen since.
-fn after_seed(witness: &Witness, zxid: i64, start: Zxid) -> Tree {
-    let mut tree = witness.at(zxid).clone();
+fn after_seed(recorder: &Recorder, zxid: i64, start: Zxid) -> Tree {
+    let mut tree = recorder.at(zxid).clone();
     tree.retain(|_, node| node.stat.ephemeral_owner == 0);
     let paths: Vec<String> = tree.keys().cloned().collect();
     // `cversion` counts creations and deletions.
     let creations = |stat: &Stat| i32::midpoint(stat.cversion, stat.num_children);
     for (path, Node { stat, .. }) in &mut tree {
         let old = *stat;
-        let states = witness.states.range(zxid + 1..);
+        let states = recorder.states.range(zxid + 1..);
         let later: Vec<Stat> = states
             .filter_map(|(_, tree)| Some(tree.get(path)?.stat))
             .collect();
@@ -170,7 +170,7 @@ fn after_seed(witness: &Witness, zxid: i64, start: Zxid) -> Tree {
     tree
 }
 
-fn check_copy(s3: &S3, record: &[Witness]) -> Result<()> {
+fn check_copy(s3: &S3, record: &[Recorder]) -> Result<()> {
     let mut apache = Ensemble::prepare(&voters(Kind::Apache, 1))?;
     let dir = apache.server(1).data_dir().join("version-2");
     fs::create_dir(&dir)?;
@@ -184,6 +184,6 @@ fn check_copy(s3: &S3, record: &[Witness]) -> Result<()> {
     apache.passed()
 }
 
-fn tree_at(record: &[Witness], zxid: i64) -> Tree {
+fn tree_at(record: &[Recorder], zxid: i64) -> Tree {
     record.iter().flat_map(|it| it.at(zxid).clone()).collect()
 }

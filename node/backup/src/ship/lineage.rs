@@ -20,7 +20,7 @@ use crate::work::{Work, wait};
 pub(super) struct Lineage {
     pub(super) last: Zxid,
     /// The oldest nodes below the root: `czxid`, `ctime` and path.
-    witnesses: BTreeSet<(Zxid, i64, String)>,
+    landmarks: BTreeSet<(Zxid, i64, String)>,
 }
 
 impl Lineage {
@@ -52,20 +52,20 @@ impl Lineage {
         let tree = replica.tree();
         let names = tree.get("/").into_iter().flat_map(|root| root.children());
         let paths = names.map(|name| path::join("/", &String::from_utf8_lossy(name)));
-        let mut witnesses = BTreeSet::new();
+        let mut landmarks = BTreeSet::new();
         for path in paths.filter(|path| path != path::ZOOKEEPER) {
             let stat = tree
                 .get(&path)
                 .map(|node| node.stat())
                 .filter(|stat| stat.ephemeral_owner == 0);
-            witnesses.extend(stat.map(|stat| (stat.czxid, stat.ctime, path)));
-            if witnesses.len() > WITNESSES {
-                witnesses.pop_last();
+            landmarks.extend(stat.map(|stat| (stat.czxid, stat.ctime, path)));
+            if landmarks.len() > LANDMARKS {
+                landmarks.pop_last();
             }
         }
         Self {
             last: replica.last_zxid(),
-            witnesses,
+            landmarks,
         }
     }
 
@@ -75,11 +75,11 @@ impl Lineage {
         member: &Member,
         newest: Zxid,
     ) -> Result<Option<&'static str>> {
-        if self.witnesses.is_empty() || newest.epoch().0 >= self.last.epoch().0 + EPOCH_LEAP {
+        if self.landmarks.is_empty() || newest.epoch().0 >= self.last.epoch().0 + EPOCH_LEAP {
             return Ok(None);
         }
         let mut is_kin = false;
-        for (czxid, ctime, path) in &self.witnesses {
+        for (czxid, ctime, path) in &self.landmarks {
             let stat = member.stat(path.clone()).await?;
             is_kin = stat.is_some_and(|stat| (stat.czxid, stat.ctime) == (*czxid, *ctime));
             if is_kin {
@@ -103,4 +103,4 @@ pub(super) fn is_leap(old: Zxid, new: Zxid) -> bool {
     new.epoch().0 >= old.epoch().0 + EPOCH_LEAP / 2
 }
 
-const WITNESSES: usize = 100;
+const LANDMARKS: usize = 100;

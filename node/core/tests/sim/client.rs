@@ -16,9 +16,9 @@ use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{ServerId, SessionId, Zxid};
 
 use crate::checkers::Checkers;
+use crate::mirror::Mirror;
 use crate::model::Answer;
 use crate::service::{Connection, ToClient, ToServer, has_ended};
-use crate::witness::Witness;
 use crate::world::World;
 use crate::world::events::Event;
 use watches::Watch;
@@ -73,7 +73,7 @@ pub(crate) struct Client {
     /// The number of answered writes.
     pub(crate) answered: u64,
     /// Set if it watches everything.
-    pub(crate) witness: Option<Witness>,
+    pub(crate) mirror: Option<Mirror>,
 }
 
 /// The behaviour of clients.
@@ -257,7 +257,7 @@ impl World {
             let request = match self.rng.range(0, 10) {
                 0..=4 => self.clients[index].write(&mut self.rng),
                 5 => Request::Sync { path: "/a".into() },
-                _ if self.clients[index].witness.is_some() => Request::Ping,
+                _ if self.clients[index].mirror.is_some() => Request::Ping,
                 _ => Client::read(&mut self.rng),
             };
             self.request(index, request);
@@ -400,8 +400,8 @@ impl World {
                     self.counts.missed += 1;
                 }
                 self.counts.events += 1;
-                if let Some(witness) = &mut self.clients[index].witness {
-                    return witness.hears(zxid, event, path);
+                if let Some(mirror) = &mut self.clients[index].mirror {
+                    return mirror.hears(zxid, event, path);
                 }
                 let (session, model) = (self.clients[index].session, &self.checkers.model);
                 if let Some(session) = session.filter(|it| model.is_confined(*it)) {
@@ -458,8 +458,8 @@ impl World {
             client.xid = 0;
             self.checkers.recounting.insert(response.session);
         }
-        if let Some(witness) = &mut client.witness {
-            let request = witness.request(comes_back);
+        if let Some(mirror) = &mut client.mirror {
+            let request = mirror.request(comes_back);
             return self.request(index, request);
         }
         if !client.watches.is_empty() {
@@ -497,8 +497,8 @@ impl World {
             client.watches_are_set(&self.checkers, set, zxid);
         }
         client.events_came_first(&self.checkers, zxid);
-        if let Some(witness) = &mut client.witness {
-            witness.is_answered(&sent.request, &answer, zxid, &self.checkers.model);
+        if let Some(mirror) = &mut client.mirror {
+            mirror.is_answered(&sent.request, &answer, zxid, &self.checkers.model);
         }
         if sent.request == (Request::Sync { path: "/a".into() }) {
             assert!(answer == Ok(Response::Path("/a".into())));

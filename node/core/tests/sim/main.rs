@@ -27,6 +27,7 @@ mod grants;
 mod innocence;
 mod leases;
 mod log;
+mod mirror;
 mod model;
 mod move_leader;
 mod moves;
@@ -53,7 +54,6 @@ mod stories;
 mod takeover;
 mod trace;
 mod transcripts;
-mod witness;
 mod world;
 
 use std::ops::Range;
@@ -348,7 +348,7 @@ fn who_watches_everything_hears_of_everything() {
         observers: 1,
         ..THREE
     };
-    for_each_seed(0..60, &setup, witness::watch_everything);
+    for_each_seed(0..60, &setup, mirror::watch_everything);
 }
 
 #[test]

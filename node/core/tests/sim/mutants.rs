@@ -25,6 +25,7 @@ mod faults;
 mod grants;
 mod innocence;
 mod log;
+mod mirror;
 mod model;
 mod network;
 mod node;
@@ -44,7 +45,6 @@ mod slow_sites;
 mod standby;
 mod stories;
 mod trace;
-mod witness;
 mod world;
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};

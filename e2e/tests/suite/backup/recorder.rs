@@ -16,7 +16,7 @@ use fastrand::Rng;
 use node_client::{Acl, CreateMode, Request as Op, op, perms};
 
 /// The record of one client.
-pub(super) struct Witness {
+pub(super) struct Recorder {
     pub(super) root: String,
     /// The subtree, by the zxid that made it so.
     pub(super) states: BTreeMap<i64, Tree>,
@@ -25,7 +25,7 @@ pub(super) struct Witness {
     pub(super) doubts: Vec<Range<i64>>,
 }
 
-impl Witness {
+impl Recorder {
     /// Writes until `stop`, and counts the changes.
     pub(super) fn run(
         number: usize,

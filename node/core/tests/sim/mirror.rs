@@ -13,13 +13,13 @@ use crate::world::World;
 
 /// The events of one client since its last answer.
 #[derive(Default)]
-pub(crate) struct Witness {
+pub(crate) struct Mirror {
     /// The zxid of the last answer, if the watch was set by then.
     since: Option<Zxid>,
     heard: BTreeSet<(Zxid, String, i32)>,
 }
 
-impl Witness {
+impl Mirror {
     /// Its first request on a connection.
     pub(crate) fn request(&mut self, comes_back: bool) -> Request {
         *self = Self::default();
@@ -77,7 +77,7 @@ pub(crate) fn watch_everything(world: &mut World) {
         Fault::Heal,
     ]);
     for client in 0..2 {
-        world.clients[client].witness = Some(Witness::default());
+        world.clients[client].mirror = Some(Mirror::default());
     }
     settle(world);
     for _ in 0..20 {

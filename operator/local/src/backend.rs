@@ -13,8 +13,9 @@ use operator_model::status::Now;
 use operator_model::wanted::cluster::Cluster;
 use operator_model::wanted::desired::{Desired, desired};
 use operator_model::wanted::earlier::keep_sessions;
+use operator_model::wanted::live;
 use operator_model::wanted::render::{
-    NO_NEW_HISTORY, kept_session_secret, peer_type, session_secret, super_digest, with_log_level,
+    NO_NEW_HISTORY, kept_session_secret, peer_type, session_secret, super_digest,
 };
 use operator_reconcile::backend::{Backend, BackendError, ask_all, leader_first, removal, rewrite};
 use operator_reconcile::contact::Contact;
@@ -404,7 +405,7 @@ impl LocalBackend {
                 stages: vec![member.stage],
                 stale_file: zoo_cfg.is_some_and(|file| {
                     peer_type(file) != record.role
-                        || with_log_level(file, wanted.template(record.role)).is_some()
+                        || live::is_behind_manifest(file, wanted.template(record.role))
                 }),
                 answer,
                 pod: PodFacts {

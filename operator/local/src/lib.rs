@@ -278,7 +278,7 @@ DIR holds status.yaml (the object with its status: members, leader, conditions, 
 member with its zoo.cfg, its data, and its log in node.log. With spec.tls, clients find their certificates in tls/client.
 
 A manifest to start with:
-  apiVersion: zookeeper.ensemble.dev/v1alpha1
+  apiVersion: zookeeper.ensemble.dev/v1beta1
   kind: ZooKeeperEnsemble
   metadata: {name: demo}
   spec:

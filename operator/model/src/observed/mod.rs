@@ -77,7 +77,7 @@ pub struct Observed {
     /// The roles whose template is not known to work.
     pub untried_roles: Vec<Role>,
     /// The fields of the spec that differ from the last template that worked.
-    pub edited_fields: Vec<&'static str>,
+    pub edited_fields: Vec<String>,
     /// The zones that have a node for a new voter.
     pub zones: BTreeSet<String>,
     /// The state of the certificates.

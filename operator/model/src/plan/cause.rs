@@ -16,7 +16,7 @@ use crate::wanted::desired::Desired;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// The manifest has changed: in these fields, if they are known.
-    Edit(Vec<&'static str>),
+    Edit(Vec<String>),
     /// The operator's release has another image or other defaults.
     Release,
     /// The ensemble has reached another stage of TLS.
@@ -69,7 +69,7 @@ impl Cause {
             }
             Step::MoveLeader { .. } => Some(Self::LeaderZone),
             Step::Stop { .. } if observed.must_not_lead(cluster.follow.as_ref()) => {
-                Some(Self::Edit(vec!["follow"]))
+                Some(Self::Edit(vec!["follow".into()]))
             }
             Step::Stop { .. } if suspension::suspends(cluster, observed) => Some(Self::Suspension),
             // Of those that leave together, the others only go along with the outgoing one.
@@ -146,6 +146,11 @@ impl fmt::Display for Cause {
             Self::Edit(fields) => match fields.as_slice() {
                 [] => f.write_str("the spec has changed"),
                 [field] => write!(f, "{field} has changed in the spec"),
+                // An event has room for only a few.
+                [a, b, rest @ ..] if rest.len() > 2 => {
+                    let more = rest.len();
+                    write!(f, "{a}, {b} and {more} more have changed in the spec")
+                }
                 [first @ .., last] => write!(
                     f,
                     "{} and {last} have changed in the spec",

@@ -11,7 +11,6 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde::Serialize;
 use sha1::{Digest, Sha1};
-use zoo::keys::LOG_LEVEL;
 
 use crate::membership::Role;
 use crate::stage::TlsStage;
@@ -121,10 +120,8 @@ fn template(cluster: &Cluster, role: Role) -> Template {
             .iter()
             .map(|(key, value)| ((*key).into(), (*value).into())),
     );
-    let log_level = keys.remove(LOG_LEVEL);
     let (hash, manifest_hash) = hashes(cluster, role, &keys, spec.resources.as_ref());
     let (shape_hash, _) = hashes(cluster, role, &keys, None);
-    keys.extend(log_level.map(|it| (LOG_LEVEL.into(), it)));
     Template {
         keys,
         stage: cluster.tls.stage,
@@ -141,14 +138,17 @@ fn hashes(
     keys: &BTreeMap<String, String>,
     resources: Option<&ResourceRequirements>,
 ) -> (String, String) {
-    // Running pods follow the log level, labels, annotations and tolerations.
+    // Running pods follow some keys, labels, annotations and tolerations.
     let RoleSpec {
-        mut config,
+        config,
         mut pod,
         overrides,
         ..
     } = cluster.role(role).clone();
-    config.remove(LOG_LEVEL);
+    let (config, keys) = (
+        super::live::restarting(&config),
+        &super::live::restarting(keys),
+    );
     pod.labels.clear();
     pod.annotations.clear();
     pod.tolerations = None;

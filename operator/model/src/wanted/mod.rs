@@ -7,6 +7,7 @@ pub mod desired;
 pub mod drill;
 pub mod earlier;
 pub mod edit;
+pub mod live;
 pub mod memory;
 pub mod render;
 pub mod sasl;

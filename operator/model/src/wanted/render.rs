@@ -7,11 +7,9 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha1::{Digest, Sha1};
 use zoo::answers::{CLIENT_TLS, QUORUM_TLS};
-use zoo::keys::{LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 
 use crate::membership::{Membership, Role};
 use crate::stage::{Clients, Servers, TlsStage};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Template;
 
 /// The settings in a `zoo.cfg` that are a member's own.
@@ -112,59 +110,6 @@ pub fn with_session_secret(zoo_cfg: &str, kept: Option<&str>) -> String {
         Some((own, kept)) => zoo_cfg.replace(&own, kept),
         None => zoo_cfg.to_owned(),
     }
-}
-
-/// An existing `zoo.cfg` with the log level of a template, which its server follows as it runs.
-/// `None` if it has that level.
-pub fn with_log_level(zoo_cfg: &str, template: &Template) -> Option<String> {
-    with_key(zoo_cfg, LOG_LEVEL, template.keys.get(LOG_LEVEL))
-}
-
-/// The same with the zone of its pod, if ClickHouse can ask for that and the manifest sets none.
-pub fn with_zone(zoo_cfg: &str, template: &Template, zone: &String) -> Option<String> {
-    let extensions = template.keys.get("clickHouseExtensions")?;
-    let is_wanted = extensions.eq_ignore_ascii_case("true") && !template.keys.contains_key(ZONE);
-    is_wanted.then(|| with_key(zoo_cfg, ZONE, Some(zone)))?
-}
-
-/// The same with the observer masters in its zone, unless the manifest names them. A pod has no
-/// zone while it is made again. So a file that has the key changes only in an ensemble that
-/// `is_whole`, and a restart does not rewrite the files of a whole zone.
-pub fn with_near_servers(
-    zoo_cfg: &str,
-    template: &Template,
-    near: Option<&String>,
-    is_whole: bool,
-) -> Option<String> {
-    let has_key = zoo_cfg.lines().any(|it| it.starts_with(NEAR_SERVERS));
-    let may_change = !template.keys.contains_key(NEAR_SERVERS) && (is_whole || !has_key);
-    may_change.then(|| with_key(zoo_cfg, NEAR_SERVERS, near))?
-}
-
-/// The same with a grace for sessions during a take-over, unless the manifest sets one. The
-/// addresses of all the old pods die, and a client may spend its timeout on each round over them.
-pub fn with_session_grace(zoo_cfg: &str, template: &Template, cluster: &Cluster) -> Option<String> {
-    let own = cluster
-        .take_over_phase()
-        .map(|_| cluster.voters.replicas.to_string());
-    with_key(
-        zoo_cfg,
-        SESSION_GRACE,
-        template.keys.get(SESSION_GRACE).or(own.as_ref()),
-    )
-}
-
-/// The same with the sites that a voter lets in.
-pub fn with_sites(zoo_cfg: &str, admitted: Option<&String>) -> Option<String> {
-    with_key(zoo_cfg, zoo::site::SITES, admitted)
-}
-
-fn with_key(zoo_cfg: &str, key: &str, value: Option<&String>) -> Option<String> {
-    let sets_it = |line: &&str| line.split_once('=').is_some_and(|(name, _)| name == key);
-    let (own, mut lines): (Vec<&str>, Vec<&str>) = zoo_cfg.lines().partition(sets_it);
-    let wanted = value.map(|value| format!("{key}={value}"));
-    lines.extend(wanted.as_deref());
-    (own.last().copied() != wanted.as_deref()).then(|| lines.join("\n") + "\n")
 }
 
 /// An existing `zoo.cfg` with this digest of the superuser. `None` if it has that one, or names a

@@ -4,11 +4,15 @@
 //! It holds only what a rollout changes. Numbers of members, volumes and the stage of TLS are
 //! always the current ones.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::cluster::{Cluster, RoleSpec};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::sasl::SaslSpec;
+use crate::wanted::live;
 
 /// The part of a manifest that members were ready with. The status keeps it as JSON, so new fields
 /// need a serde default.
@@ -65,32 +69,18 @@ impl Working {
         cluster
     }
 
-    /// The fields in which a manifest differs from the record.
-    pub(crate) fn edited_fields(
-        status: &ZooKeeperEnsembleStatus,
-        new: &Cluster,
-    ) -> Vec<&'static str> {
+    /// The fields in which a manifest differs from the record, such as `config.tickTime`.
+    pub(crate) fn edited_fields(status: &ZooKeeperEnsembleStatus, new: &Cluster) -> Vec<String> {
         let Some(old) = Self::of(Some(status), new) else {
             return Vec::new();
         };
-        let in_a_role = |differs: fn(&RoleSpec, &RoleSpec) -> bool| {
-            differs(&old.voters, &new.voters) || differs(&old.observers, &new.observers)
-        };
-        let fields = [
-            ("image", old.image != new.image),
-            ("config", in_a_role(|a, b| a.config != b.config)),
-            ("resources", in_a_role(|a, b| a.resources != b.resources)),
-            (
-                "pod",
-                in_a_role(|a, b| a.pod != b.pod || a.overrides != b.overrides),
-            ),
-            ("sasl", old.sasl != new.sasl),
-            ("restartedAt", old.restarted_at != new.restarted_at),
-        ];
-        fields
-            .into_iter()
-            .filter_map(|(name, differs)| differs.then_some(name))
-            .collect()
+        let [old, new] = [&old, new].map(fields);
+        let mut edited = BTreeSet::new();
+        for (old, new) in old.iter().zip(&new) {
+            let names = old.keys().chain(new.keys());
+            edited.extend(names.filter(|it| old.get(*it) != new.get(*it)).cloned());
+        }
+        Vec::from_iter(edited)
     }
 
     /// The current manifest, with this in place of its own templates.
@@ -112,4 +102,25 @@ impl Working {
             ..cluster.clone()
         }
     }
+}
+
+/// For each role, the fields whose edit restarts its members. `config` and `pod` are divided, since
+/// their names alone would leave a user searching.
+fn fields(cluster: &Cluster) -> [BTreeMap<String, Value>; 2] {
+    [&cluster.voters, &cluster.observers].map(|role| {
+        let whole = [
+            ("image", json!(cluster.image)),
+            ("resources", json!(role.resources)),
+            ("pod.overrides", json!(role.overrides)),
+            ("sasl", json!(cluster.sasl)),
+            ("restartedAt", json!(cluster.restarted_at)),
+        ];
+        let mut all = BTreeMap::from(whole.map(|(name, value)| (name.to_owned(), value)));
+        let config = json!(live::restarting(&role.config));
+        for (parent, object) in [("config", config), ("pod", json!(role.pod))] {
+            let parts = object.as_object().into_iter().flatten();
+            all.extend(parts.map(|(name, value)| (format!("{parent}.{name}"), value.clone())));
+        }
+        all
+    })
 }

@@ -15,9 +15,7 @@ use crate::membership::{Role, ServerId};
 use crate::observed::{Member, Observed, Withdrawal};
 use crate::plan::out_of_services;
 use crate::plan::zones::near_servers;
-use crate::wanted::render::{
-    with_log_level, with_near_servers, with_session_grace, with_sites, with_zone,
-};
+use crate::wanted::live::{self, Facts};
 
 /// Gives a pod the CPU and memory that a new one would get, and then its hashes. If the cluster
 /// refuses that, the pod loses its claim to the current shape, and the next pass restarts it.
@@ -100,16 +98,14 @@ pub(crate) async fn update_live_keys(
             .and_then(|it| near.get(it))
             .filter(|_| member.role == Role::Observer);
         let sites = observed.admitted_sites(member.role);
-        let edits: [Edit<'_>; 5] = [
-            &|file| with_sites(file, sites.as_ref()),
-            &|file| with_log_level(file, wanted),
-            &|file| with_session_grace(file, wanted, cx.cluster),
-            &|file| with_zone(file, wanted, zone?),
-            &|file| with_near_servers(file, wanted, near, is_whole),
-        ];
-        edits.iter().fold(None, |edited: Option<String>, edit| {
-            edit(edited.as_deref().unwrap_or(file)).or(edited)
-        })
+        let facts = Facts {
+            cluster: cx.cluster,
+            zone: zone.map(String::as_str),
+            near_servers: near.map(String::as_str),
+            sites: sites.as_deref(),
+            is_whole,
+        };
+        live::updated(file, wanted, &facts)
     })
     .await
 }
@@ -198,6 +194,3 @@ async fn mark(cx: &EnsembleApi<'_>, pod: &Pod, stays: bool) -> Result<(), Backen
     });
     cx.patch_pod(pod, &json!({ "metadata": metadata })).await
 }
-
-/// Returns the changed file, or `None` if it is right already.
-type Edit<'a> = &'a dyn Fn(&str) -> Option<String>;

@@ -273,15 +273,24 @@ fn an_attributes_class_reaches_existing_volumes_and_those_of_successors() {
 #[test]
 fn the_event_and_the_status_name_the_field_that_causes_a_restart() {
     play(async || {
-        let mut sim = running(spec(3, 1)).await;
-        sim.edit(|spec| spec["image"] = json!("node:2"));
-        sim.until("it begins", |it| {
-            it.status()["operation"]["cause"] == "SpecChanged"
-        })
-        .await?;
-        let words = "restart member 4, because image has changed in the spec";
-        assert_eq!(sim.status()["operation"]["message"], words);
-        sim.assert_event(words);
+        // The log level restarts nobody.
+        let config = json!({"maxClientCnxns": "70", "logLevel": "DEBUG"});
+        let pod = json!({"securityContext": {"fsGroup": 2000}});
+        for (field, value, name) in [
+            ("image", json!("node:2"), "image"),
+            ("config", config, "config.maxClientCnxns"),
+            ("pod", pod, "pod.securityContext"),
+        ] {
+            let mut sim = running(spec(3, 1)).await;
+            sim.edit(|spec| spec[field] = value.clone());
+            sim.until("it begins", |it| {
+                it.status()["operation"]["cause"] == "SpecChanged"
+            })
+            .await?;
+            let words = format!("restart member 4, because {name} has changed in the spec");
+            assert_eq!(sim.status()["operation"]["message"], words);
+            sim.assert_event(&words);
+        }
         Ok(())
     });
 }

@@ -30,7 +30,7 @@ use serde_json::Value;
 use crate::crd::access::{ServiceKind, ServicesSpec};
 use crate::crd::pod::PodSettings;
 use crate::crd::spec::{RoleStorageSpec, ZooKeeperEnsembleSpec};
-use crate::crd::{API_VERSION, KIND, Setting, ZooKeeperEnsemble, spec_schema};
+use crate::crd::{API_VERSION, BETA_API_VERSION, KIND, Setting, ZooKeeperEnsemble, spec_schema};
 use crate::membership::SERVER_ID_MAX;
 use crate::membership::ServerId;
 use crate::wanted::cluster::{Cluster, NAME_MAX, RoleSpec, Share};
@@ -306,9 +306,14 @@ fn check_envelope(value: &Value, problems: &mut Vec<Problem>) {
         ));
         return;
     };
-    for (field, want) in [("apiVersion", API_VERSION), ("kind", KIND)] {
+    let fields_and_values: [(_, &[_]); 2] = [
+        ("apiVersion", &[BETA_API_VERSION, API_VERSION]),
+        ("kind", &[KIND]),
+    ];
+    for (field, allowed) in fields_and_values {
+        let want = allowed[0];
         match value.get(field).and_then(Value::as_str) {
-            Some(found) if found == want => {}
+            Some(found) if allowed.contains(&found) => {}
             Some(found) => {
                 problems.push(Problem::new(field, format!("is {found:?}; write {want:?}")))
             }

@@ -1,6 +1,6 @@
 # Observers that come and go with the load. The cluster needs metrics-server.
 # Clients take `connect` from the ConfigMap demo, and `rebalance` moves them to new observers.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo
@@ -18,7 +18,7 @@ kind: HorizontalPodAutoscaler
 metadata:
   name: demo
 spec:
-  scaleTargetRef: {apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, name: demo}
+  scaleTargetRef: {apiVersion: zookeeper.ensemble.dev/v1beta1, kind: ZooKeeperEnsemble, name: demo}
   minReplicas: 1
   maxReplicas: 8
   metrics:

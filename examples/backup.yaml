@@ -1,6 +1,6 @@
 # A continuous backup for point-in-time recovery. It lands in s3://backups/zookeeper/NAMESPACE/demo.
 # The Secret bucket-keys has AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION. See docs/guide/backup.md.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo

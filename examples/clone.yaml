@@ -1,6 +1,6 @@
 # A copy of the ensemble demo in the namespace prod, as it was at one moment. It only reads that backup.
 # Remove url and until when it runs. See docs/guide/backup.md#clone-an-ensemble.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: staging

@@ -1,5 +1,5 @@
 # Three voters survive one failure; two observers serve more reads.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo

@@ -1,6 +1,6 @@
 # A live migration from the StatefulSet zk of Apache's servers, in the same namespace. As it stands, it only checks.
 # `kubectl zke migrate zk --name demo` writes this file with your settings. See docs/guide/moving-in.md.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo

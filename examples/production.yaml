@@ -1,6 +1,6 @@
 # An ensemble for production: three zones, TLS, a continuous backup, reserved resources, and repair after a lost node.
 # Name your bucket, and create the Secret bucket-keys first. The checklist is docs/production.md.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo

@@ -1,6 +1,6 @@
 # Observers in another cluster. Copy the Secret from home first, whose manifest has `sites: [{name: eu}]`.
 # See docs/guide/sites.md.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo

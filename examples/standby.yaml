@@ -1,6 +1,6 @@
 # A standby of an ensemble elsewhere, for disaster recovery or a migration. It serves clients, but does not vote.
 # `kubectl zke promote demo` makes it independent. See docs/guide/moving-in.md#follow-an-ensemble-elsewhere.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo

@@ -1,6 +1,6 @@
 # Multi-tenancy: two applications, each confined to its own subtree and quota. Create the three namespaces first.
 # Each gets a Secret NAME-zookeeper with its connect string and certificate. See docs/guide/sharing.md.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo
@@ -14,7 +14,7 @@ spec:
     maxQuota: {nodes: 100000, bytes: 100Mi}
     otherClients: Deny # Clients without a ZooKeeperAccess reach nothing.
 ---
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperAccess
 metadata:
   name: solr
@@ -23,7 +23,7 @@ spec:
   ensemble: {name: demo, namespace: platform}
   quota: {nodes: 10000, bytes: 50Mi}
 ---
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperAccess
 metadata:
   name: patroni

@@ -1,6 +1,6 @@
 # Mutual TLS for clients and servers. The operator makes the CA, and rotates all certificates without a restart.
 # Applications mount the Secret demo-tls-client. For an ensemble that has clients already, follow docs/guide/tls.md.
-apiVersion: zookeeper.ensemble.dev/v1alpha1
+apiVersion: zookeeper.ensemble.dev/v1beta1
 kind: ZooKeeperEnsemble
 metadata:
   name: demo

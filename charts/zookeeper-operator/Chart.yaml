@@ -13,17 +13,17 @@ annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/crds: |
     - kind: ZooKeeperEnsemble
-      version: v1alpha1
+      version: v1beta1
       name: zookeeperensembles.zookeeper.ensemble.dev
       displayName: ZooKeeper ensemble
       description: Voters that form the quorum, and observers that serve reads and never vote
     - kind: ZooKeeperAccess
-      version: v1alpha1
+      version: v1beta1
       name: zookeeperaccesses.zookeeper.ensemble.dev
       displayName: ZooKeeper access
       description: An application's subtree, identity and quota in an ensemble
   artifacthub.io/crdsExamples: |
-    - apiVersion: zookeeper.ensemble.dev/v1alpha1
+    - apiVersion: zookeeper.ensemble.dev/v1beta1
       kind: ZooKeeperEnsemble
       metadata: {name: demo}
       spec:

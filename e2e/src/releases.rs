@@ -11,6 +11,8 @@ use crate::needs;
 pub const FIRST: &str = "fd1aefd";
 /// The second release. Like the first, it has the version 0.1.0.
 pub const SECOND: &str = "f096d7d7";
+/// The last release, 0.5.0. An ensemble can go back to it.
+pub const LAST: &str = "4af6e01f";
 
 /// The commits of the releases to upgrade from. Building them takes minutes, so the test is ignored
 /// at quick depth. `ZK_E2E_RELEASE` names a single one, at any depth.
@@ -19,7 +21,9 @@ pub fn earlier() -> Result<Vec<&'static str>> {
         return Ok(vec![only.leak()]);
     }
     needs::long()?;
-    Ok(vec![FIRST, SECOND, "87e7d4dd", "effdd796", "f1404fa1"])
+    Ok(vec![
+        FIRST, SECOND, "87e7d4dd", "effdd796", "f1404fa1", LAST,
+    ])
 }
 
 /// The folder with `zookeeper-node` and `zookeeper-operator` of a release, and `zke` if it has

@@ -4,17 +4,20 @@ use std::fs;
 use std::path::Path;
 
 use operator::crd::sharing::ZooKeeperAccess;
+use operator::crd::{API_VERSION, BETA_API_VERSION};
 use operator::wanted::validate::{backup_on_kubernetes, parse, validate};
 use serde_json::Value;
 
 #[test]
-fn every_example_manifest_is_valid() {
+fn every_example_manifest_is_valid_under_both_api_versions() {
     let files = [files("examples"), files("e2e/manifests")].concat();
-    for (name, text) in files
-        .iter()
-        .filter(|(name, _)| name != COMPOSE && name != "argocd.yaml")
-    {
-        let ensemble = parse(text).unwrap_or_else(|problems| panic!("{name}: {problems:?}"));
+    for (name, text) in files.iter().filter(|(name, _)| is_ensemble(name)) {
+        let [ensemble, as_beta] = [API_VERSION, BETA_API_VERSION].map(|version| {
+            let text = text.replace(API_VERSION, BETA_API_VERSION);
+            parse(&text.replace(BETA_API_VERSION, version))
+                .unwrap_or_else(|problems| panic!("{name}: {problems:?}"))
+        });
+        assert_eq!(ensemble, as_beta, "{name}");
         let mut problems = validate(&ensemble).err().unwrap_or_default();
         problems.extend(backup_on_kubernetes(&ensemble, false));
         assert!(problems.is_empty(), "{name}: {problems:?}");
@@ -62,13 +65,23 @@ fn every_example_begins_with_a_comment_and_is_in_the_index() {
     }
 }
 
-/// The name and text of each file in a folder of the repository, except its index.
+/// False for the examples that are meant for other programs.
+fn is_ensemble(name: &str) -> bool {
+    ![COMPOSE, "argocd.yaml", "flux.yaml"].contains(&name)
+        && !name.starts_with("apache/")
+        && !name.ends_with("/values.yaml")
+}
+
+/// The path and text of each file in and below a folder of the repository, except its index.
 fn files(folder: &str) -> Vec<(String, String)> {
     let mut files = Vec::new();
     for entry in fs::read_dir(Path::new(REPOSITORY).join(folder)).unwrap() {
         let entry = entry.unwrap();
         let name = entry.file_name().into_string().unwrap();
-        if name != "README.md" {
+        if entry.path().is_dir() {
+            let inner = self::files(&format!("{folder}/{name}")).into_iter();
+            files.extend(inner.map(|(file, text)| (format!("{name}/{file}"), text)));
+        } else if name != "README.md" {
             files.push((name, fs::read_to_string(entry.path()).unwrap()));
         }
     }

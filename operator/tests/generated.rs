@@ -12,6 +12,14 @@ fn the_crd_file_equals_what_the_types_give() {
     expect_test::expect_file![file].assert_eq(&operator::crd::crd_yaml());
 }
 
+/// A plain `kubectl apply` keeps a copy there. Each field counts twice, for the two API versions.
+#[test]
+fn the_crd_fits_into_an_annotation() {
+    let crd: Value = serde_yaml::from_str(&operator::crd::crd_yaml()).unwrap();
+    // The chart adds labels and annotations.
+    assert!(crd.to_string().len() < 250 * 1024);
+}
+
 #[test]
 fn the_page_of_fields_is_fresh() {
     const RULES: &str = "## Rules\n\n";

@@ -255,7 +255,7 @@ fn another_kind_of_object() {
     check(
         "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: Demo_1}\nspec: {replicas: 3}\n",
         expect![[r#"
-            apiVersion: is "apps/v1"; write "zookeeper.ensemble.dev/v1alpha1"
+            apiVersion: is "apps/v1"; write "zookeeper.ensemble.dev/v1beta1"
             kind: is "Deployment"; write "ZooKeeperEnsemble"
             metadata.name: "Demo_1" cannot be part of a host name; use lower-case letters, digits and "-", and start with a letter
             spec.replicas: unknown field; known fields: access, aliases, allowEvenVoters, annotations, backup, config, follow, image, imagePullPolicy, imagePullSecrets, labels, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, sites, storage, suspended, takeOver, tls, updatePolicy, voters

@@ -1,6 +1,7 @@
 //! `helm upgrade` from each earlier release with its values, while clients write. A first attempt
 //! is rolled back halfway.
 
+mod api_versions;
 mod way_back;
 
 use std::collections::BTreeSet;

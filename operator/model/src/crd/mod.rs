@@ -28,6 +28,7 @@ pub mod tls;
 
 use std::sync::OnceLock;
 
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube_core::CustomResourceExt;
 
 pub use setting::Setting;
@@ -38,8 +39,10 @@ pub use take_over::is_going;
 
 /// API group of everything this operator owns.
 pub const GROUP: &str = "zookeeper.ensemble.dev";
-/// `apiVersion` of a manifest.
+/// The `apiVersion` that is stored, and that our programs write. Every release knows it.
 pub const API_VERSION: &str = "zookeeper.ensemble.dev/v1alpha1";
+/// The `apiVersion` for new manifests. It has the same schema.
+pub const BETA_API_VERSION: &str = "zookeeper.ensemble.dev/v1beta1";
 /// `kind` of a manifest.
 pub const KIND: &str = "ZooKeeperEnsemble";
 
@@ -49,7 +52,18 @@ pub const MANIFEST_FILE: &str = "zookeeper.ensemble.dev/manifest";
 
 /// The CustomResourceDefinition as YAML; `zookeeper-operator crd` prints it.
 pub fn crd_yaml() -> String {
-    serde_yaml::to_string(&ZooKeeperEnsemble::crd()).expect("a CRD is plain data")
+    yaml_with_beta(ZooKeeperEnsemble::crd())
+}
+
+/// Serves the schema under a second name. Equal schemas need no conversion webhook. The first name
+/// stays the stored one, because the API server would refuse the CRD of an earlier release once an
+/// object is stored under another.
+fn yaml_with_beta(mut crd: CustomResourceDefinition) -> String {
+    let mut beta = crd.spec.versions[0].clone();
+    beta.name = "v1beta1".into();
+    beta.storage = false;
+    crd.spec.versions.push(beta);
+    serde_yaml::to_string(&crd).expect("a CRD is plain data")
 }
 
 /// The schema of `spec`. Manifests are checked against it before they are parsed.

@@ -169,5 +169,5 @@ pub enum OtherClients {
 
 /// The CustomResourceDefinition of `ZooKeeperAccess` as YAML.
 pub fn crd_yaml() -> String {
-    serde_yaml::to_string(&ZooKeeperAccess::crd()).expect("a CRD is plain data")
+    super::yaml_with_beta(ZooKeeperAccess::crd())
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use node_client::{Client, ErrorCode, Pending, Request, Response, Stat, op};
 use node_core::proto::data::AclList;
 use node_core::replica::Replica;
+use node_core::replica::path::{CONFIG, QUOTA};
 use node_core::replica::tree::Owner;
 
 use crate::exit::LOG_IN;
@@ -106,6 +107,11 @@ impl Entry {
 
     pub(crate) fn bytes(&self) -> &[u8] {
         self.data.as_deref().unwrap_or_default()
+    }
+
+    /// True for the membership and the usage of quotas, which no client writes.
+    pub(crate) fn is_kept_by_servers(&self) -> bool {
+        self.path == CONFIG || is_within(&self.path, QUOTA) && self.name() == "zookeeper_stats"
     }
 
     pub(crate) fn size(&self) -> u64 {

@@ -6,6 +6,7 @@ mod stage;
 mod web;
 
 mod backups;
+mod compare;
 mod ensembles;
 mod history;
 mod import;

@@ -172,6 +172,12 @@ pub const CONNECTION_BYTES: usize = 5 * 1024;
 /// A session on the leader, which has the most to remember about it.
 pub const SESSION_BYTES: usize = 200;
 
+/// The memory limit for a server whose tree takes this much. It leaves the tree below the alert.
+#[must_use]
+pub fn advised_limit(tree_bytes: usize) -> usize {
+    tree_bytes.saturating_mul(3).max(128 << 20)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -206,15 +212,15 @@ mod tests {
 
     #[test]
     fn the_advised_limit_stays_below_the_alert() {
-        let alerts = |factor: usize, data: usize| {
-            let limit = Budget::tightest((factor * data).max(128 << 20)).tree_limit();
+        let alerts = |memory: usize, data: usize| {
+            let limit = Budget::tightest(memory).tree_limit();
             let (bytes, limit) = (data as u64, limit as u64);
             zoo::usage::Fill { bytes, limit }.is_nearly_full()
         };
         let page = include_str!("../../../docs/reference/memory.md");
         assert!(page.contains("**three times what its data takes**, and at least 128 MiB"));
-        assert!((1..20_000).all(|mib| !alerts(3, mib << 20)));
-        assert!(alerts(2, 512 << 20));
+        assert!((1..20_000).all(|mib| !alerts(advised_limit(mib << 20), mib << 20)));
+        assert!(alerts(1024 << 20, 512 << 20));
     }
 
     #[test]

@@ -1,21 +1,16 @@
-//! `diff`: merges two walks. It compares data, ACLs, kinds and owners, but no versions or times,
+//! `diff`: compares two trees that hold still. It compares data, ACLs, kinds and owners, but no versions or times,
 //! which differ in every copy.
 
-use std::cmp::Ordering;
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use node_backup::Point;
-use node_core::replica::acl::masked;
-use node_core::replica::path::{CONFIG, QUOTA};
 use node_core::replica::tree::Owner;
-use serde_json::json;
 
-use super::record::Record;
+use super::pairs::{Pair, Pairs, differences};
 use crate::context::Context;
 use crate::output::{self, Exit, Lines};
-use crate::view::{Detail, Entry, View, is_within, missing};
-use crate::walk::{self, Walk};
+use crate::view::{Entry, View};
 use crate::{acl, time};
 
 #[derive(Default, clap::Args)]
@@ -78,75 +73,29 @@ impl Diff {
 
     async fn compare(&self, cx: &Context, old: View, new: View) -> Result<bool> {
         let has_kinds = matches!((&old, &new), (View::Stored(..), View::Stored(..)));
-        let mut olds = Walk::start(old, &self.path, Detail::Acl, None).await?;
-        let mut news = Walk::start(new, &self.path, Detail::Acl, None).await?;
-        let (mut next_old, mut next_new) = (olds.next().await?, news.next().await?);
-        ensure!(
-            next_old.is_some() || next_new.is_some(),
-            missing(&self.path)
-        );
-        let (mut lines, mut hidden, mut differs) = (Lines::default(), None::<String>, false);
-        loop {
-            let order = match (&next_old, &next_new) {
-                (Some((_, old)), Some((_, new))) => walk::order(&old.path, &new.path),
-                (Some(_), None) => Ordering::Less,
-                (None, Some(_)) => Ordering::Greater,
-                (None, None) => break,
-            };
-            let old = next_old
-                .as_ref()
-                .filter(|_| order.is_le())
-                .map(|(_, entry)| entry);
-            let new = next_new
-                .as_ref()
-                .filter(|_| order.is_ge())
-                .map(|(_, entry)| entry);
-            let path = &old.or(new).expect("one side comes first").path;
-            if old
-                .zip(new)
-                .is_some_and(|(old, new)| old.is_hidden || new.is_hidden)
-            {
-                hidden = Some(path.clone());
-            }
-            if !hidden.as_ref().is_some_and(|top| is_within(path, top)) {
-                differs |= self.show(cx, &mut lines, path, [old, new], has_kinds)?;
-            }
-            if order.is_le() {
-                next_old = olds.next().await?;
-            }
-            if order.is_ge() {
-                next_new = news.next().await?;
-            }
+        let mut pairs = Pairs::start([old, new], &self.path).await?;
+        let (mut lines, mut differs) = (Lines::default(), false);
+        while let Some(pair) = pairs.next().await? {
+            differs |= self.show(cx, &mut lines, &pair, has_kinds)?;
         }
         lines.flush()?;
-        olds.refuse_hidden().and(news.refuse_hidden())?;
+        pairs.finish()?;
         Ok(differs)
     }
 
     /// Returns true if the sides differ.
-    fn show(
-        &self,
-        cx: &Context,
-        lines: &mut Lines,
-        path: &str,
-        sides: [Option<&Entry>; 2],
-        has_kinds: bool,
-    ) -> Result<bool> {
-        let (change, line) = match sides {
-            [Some(old), new] if self.is_seeded && is_seeds_work(old, new) => return Ok(false),
-            [None, _] => ("created", format!("+ {path}")),
-            [_, None] => ("deleted", format!("- {path}")),
-            [Some(old), Some(new)] => match &differences(old, new, has_kinds)[..] {
-                [] => return Ok(false),
-                parts => ("changed", format!("~ {path} ({})", parts.join(", "))),
-            },
+    fn show(&self, cx: &Context, lines: &mut Lines, pair: &Pair, has_kinds: bool) -> Result<bool> {
+        let sides = pair.sides();
+        if matches!(sides, [Some(old), new] if self.is_seeded && is_seeds_work(old, new)) {
+            return Ok(false);
+        }
+        let Some(change) = pair.change(|old, new| differences(old, new, has_kinds)) else {
+            return Ok(false);
         };
+        change.show(cx.output, lines)?;
         if cx.output.is_json() {
-            let [old, new] = sides.map(|side| side.map(|entry| Record(entry, Detail::Acl)));
-            lines.json(&json!({"path": path, "change": change, "old": old, "new": new}))?;
             return Ok(true);
         }
-        lines.line(&line)?;
         if self.patch {
             patch(
                 lines,
@@ -165,28 +114,8 @@ impl Diff {
 fn is_seeds_work(old: &Entry, new: Option<&Entry>) -> bool {
     match new {
         None => matches!(old.owner, Owner::Session(_)),
-        Some(_) => {
-            old.path == CONFIG || is_within(&old.path, QUOTA) && old.name() == "zookeeper_stats"
-        }
+        Some(_) => old.is_kept_by_servers(),
     }
-}
-
-fn differences(old: &Entry, new: &Entry, has_kinds: bool) -> Vec<&'static str> {
-    let [a, b] = [old, new].map(|entry| entry.acl.as_deref().unwrap_or_default());
-    let has_same_owner = old.stat.ephemeral_owner == new.stat.ephemeral_owner;
-    let parts = [
-        ("data", old.bytes() != new.bytes()),
-        ("ACL", a != b && masked(a) != b && a != masked(b)),
-        ("owner", !has_same_owner),
-        (
-            "kind",
-            has_kinds && has_same_owner && old.owner != new.owner,
-        ),
-    ];
-    parts
-        .into_iter()
-        .filter_map(|(part, differs)| differs.then_some(part))
-        .collect()
 }
 
 fn patch(lines: &mut Lines, texts: [String; 2]) -> Result<()> {

@@ -1,8 +1,10 @@
 //! The commands for nodes. The shell has them, too.
 
 mod changes;
+mod pairs;
 mod record;
 
+mod compare;
 mod diff;
 mod grants;
 mod history;
@@ -41,6 +43,8 @@ pub(crate) enum Command {
     Export(subtree::Export),
     /// Compare a subtree at --at or --before with a later point, or with another source
     Diff(Diff),
+    /// Compare a running standby with its source while clients write; show its memory and CPU
+    Compare(compare::Compare),
     /// Show which session has changed a subtree, and when
     History(history::History),
     /// Show who holds a lock or leads an election, and who waits
@@ -79,6 +83,7 @@ impl Command {
             Self::Du(it) => it.run(cx).await,
             Self::Export(it) => it.run(cx).await,
             Self::Diff(it) => it.run(cx).await,
+            Self::Compare(it) => it.run(cx).await,
             Self::History(it) => it.run(cx).await,
             Self::Lock(it) => it.run(cx).await,
             Self::Create(it) => it.run(cx).await,

@@ -99,11 +99,13 @@ jobs:
             target
           key: release-${{ hashFiles('Cargo.lock') }}
       # The variable REGISTRY and the secrets REGISTRY_USER and REGISTRY_PASSWORD name another registry than the repository's own.
+      # The variable CHARTS names another path for the chart.
       - name: Publish the images and the chart
         shell: bash
-        run: .ci/publish "${REGISTRY:-ghcr.io/${GITHUB_REPOSITORY_OWNER,,}}" upload
+        run: .ci/publish ${CHARTS:+--charts "$CHARTS"} "${REGISTRY:-ghcr.io/${GITHUB_REPOSITORY_OWNER,,}}" upload
         env:
           REGISTRY: ${{ vars.REGISTRY }}
+          CHARTS: ${{ vars.CHARTS }}
           ZK_REGISTRY_USER: ${{ vars.REGISTRY && secrets.REGISTRY_USER || !vars.REGISTRY && github.actor || '' }}
           ZK_REGISTRY_PASSWORD: ${{ vars.REGISTRY && secrets.REGISTRY_PASSWORD || !vars.REGISTRY && github.token || '' }}
           ZK_RELEASE_URL: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}

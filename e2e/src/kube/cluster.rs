@@ -361,14 +361,19 @@ fn unanswered(error: &anyhow::Error) -> bool {
 /// The folder in which `.ci/packages` puts kubectl and helm, in the versions that match the
 /// cluster.
 fn tools_dir() -> PathBuf {
-    let cache = std::env::var_os("ZK_E2E_CACHE").map_or_else(
+    cache_dir().join("bin")
+}
+
+/// The folder in which the scripts of `e2e/cluster` keep what they fetch and build.
+#[must_use]
+pub fn cache_dir() -> PathBuf {
+    std::env::var_os("ZK_E2E_CACHE").map_or_else(
         || {
             PathBuf::from(std::env::var_os("HOME").unwrap_or_default())
                 .join(".cache/zk-e2e-cluster")
         },
         PathBuf::from,
-    );
-    cache.join("bin")
+    )
 }
 
 #[cfg(test)]

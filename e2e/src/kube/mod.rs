@@ -3,6 +3,7 @@
 //! Everything goes through `kubectl` and `helm`, as a user would do it, and is read as JSON. This
 //! code does not use the operator's types, so the tests see only what a user sees.
 
+pub mod add_on;
 pub mod bed;
 pub mod cluster;
 pub mod dns;

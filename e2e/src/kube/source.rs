@@ -31,30 +31,35 @@ impl Source {
     /// Creates the objects on the project's own cluster, and waits until the servers serve. Java
     /// remembers addresses for a second.
     pub fn create(self, namespace: &Namespace<'_>) -> Result<()> {
+        self.create_as(namespace, "zk", "zk")
+    }
+
+    /// The same with other names for the StatefulSet, and for the clients' Service.
+    pub fn create_as(self, namespace: &Namespace<'_>, name: &str, client: &str) -> Result<()> {
         show(Command::new(script("images")).args(["--load", self.image()]))?;
-        let service = |name: &str, mut spec: Value| {
-            spec["selector"] = json!({"app": "zk"});
+        let service = |own: &str, mut spec: Value| {
+            spec["selector"] = json!({"app": name});
             spec["ports"] = json!([{"name": "zookeeper", "port": 2181, "targetPort": "client"}]);
-            json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec})
+            json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": own}, "spec": spec})
         };
         let items = [
-            service("zk", json!({})),
+            service(client, json!({})),
             service(
-                "zk-headless",
+                &format!("{name}-headless"),
                 json!({"clusterIP": "None", "publishNotReadyAddresses": self != Self::Dynamic}),
             ),
-            self.stateful_set(namespace),
+            self.stateful_set(namespace, name),
         ];
         namespace
             .apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
         namespace.kubectl(&[
             "wait",
-            "statefulset/zk",
+            &format!("statefulset/{name}"),
             "--for=jsonpath={.status.readyReplicas}=3",
             "--timeout=180s",
         ])?;
         namespace.exec(
-            "zk-0",
+            &format!("{name}-0"),
             &[
                 "timeout",
                 "120",
@@ -64,7 +69,7 @@ impl Source {
             ],
         )?;
         match self {
-            Self::Dynamic => reconfigure(namespace),
+            Self::Dynamic => reconfigure(namespace, name),
             Self::Official | Self::Bitnami => Ok(()),
         }
     }
@@ -72,7 +77,9 @@ impl Source {
     /// The host names of the pods, each with the port for clients.
     #[must_use]
     pub fn addresses(namespace: &Namespace<'_>) -> Vec<String> {
-        (0..3).map(|it| host(namespace, it) + ":2181").collect()
+        (0..3)
+            .map(|it| host(namespace, "zk", it) + ":2181")
+            .collect()
     }
 
     fn image(self) -> &'static str {
@@ -82,10 +89,10 @@ impl Source {
         }
     }
 
-    fn stateful_set(self, namespace: &Namespace<'_>) -> Value {
+    fn stateful_set(self, namespace: &Namespace<'_>, name: &str) -> Value {
         let first = u32::from(self != Self::Dynamic);
         let id = format!("$((${{HOSTNAME##*-}} + {first}))");
-        let servers = [0, 1, 2].map(|it| match (self, host(namespace, it), first + it) {
+        let servers = [0, 1, 2].map(|it| match (self, host(namespace, name, it), first + it) {
             (Self::Bitnami, host, id) => format!("{host}:2888:3888::{id}"),
             (Self::Official | Self::Dynamic, host, id) => {
                 format!("server.{id}={host}:2888:3888;2181")
@@ -134,12 +141,12 @@ impl Source {
         });
         let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
         let security = json!({"runAsNonRoot": true, "runAsUser": user, "fsGroup": user, "seccompProfile": {"type": "RuntimeDefault"}});
-        json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "zk"}, "spec": {
+        json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name}, "spec": {
             "replicas": 3,
-            "serviceName": "zk-headless",
+            "serviceName": format!("{name}-headless"),
             "podManagementPolicy": if self == Self::Dynamic { "OrderedReady" } else { "Parallel" },
-            "selector": {"matchLabels": {"app": "zk"}},
-            "template": {"metadata": {"labels": {"app": "zk"}}, "spec": {"securityContext": security, "containers": [container]}},
+            "selector": {"matchLabels": {"app": name}},
+            "template": {"metadata": {"labels": {"app": name}}, "spec": {"securityContext": security, "containers": [container]}},
             "volumeClaimTemplates": Vec::from_iter(volumes().map(|(name, _)| json!({"metadata": {"name": name}, "spec": claim}))),
         }})
     }
@@ -147,11 +154,14 @@ impl Source {
 
 /// Gives the membership the version of a transaction, as it has after servers have joined one by
 /// one.
-fn reconfigure(namespace: &Namespace<'_>) -> Result<()> {
-    let forward = Forward::start(namespace, "pod/zk-0", 2181)?;
+fn reconfigure(namespace: &Namespace<'_>, name: &str) -> Result<()> {
+    let forward = Forward::start(namespace, &format!("pod/{name}-0"), 2181)?;
     let mut client = Client::connect(forward.address, MAX_WAIT)?;
     let reply = client.call(&Request::of(&CoreRequest::Reconfig {
-        joining: Some(format!("server.2={}:2888:3888;2181", host(namespace, 2))),
+        joining: Some(format!(
+            "server.2={}:2888:3888;2181",
+            host(namespace, name, 2)
+        )),
         leaving: None,
         new_members: None,
         from_config: -1,
@@ -160,9 +170,9 @@ fn reconfigure(namespace: &Namespace<'_>) -> Result<()> {
     Ok(client.close()?)
 }
 
-fn host(namespace: &Namespace<'_>, ordinal: u32) -> String {
+fn host(namespace: &Namespace<'_>, name: &str, ordinal: u32) -> String {
     format!(
-        "zk-{ordinal}.zk-headless.{}.svc.cluster.local",
+        "{name}-{ordinal}.{name}-headless.{}.svc.cluster.local",
         namespace.name
     )
 }

@@ -18,15 +18,17 @@ use serde_json::json;
 use crate::{AT_REST, Stage};
 
 const OBJECT: &str = include_str!("../../../operator/tests/golden/zookeeper-cluster.yaml");
-const NAME: &str = "books-solrcloud-zookeeper";
-const THEIRS: &str = "zookeeperclusters";
+pub(crate) const NAME: &str = "books-solrcloud-zookeeper";
+pub(crate) const THEIRS: &str = "zookeeperclusters";
+pub(crate) const ON: &str = "solr.enabled=true,solr.installCrd=true";
+pub(crate) const OFF: &str = "solr.enabled=false,solr.installCrd=false";
 
 #[test]
 fn solr_indexes_and_searches_by_its_own_names_while_a_member_is_replaced() -> Result<()> {
     needs::long_on_cluster()?;
     needs::cluster(&[Capability::ReachHost])?;
     let stage = Stage::set("a ZookeeperCluster for SolrCloud", "solr")?;
-    serve_solr(stage.operator, true)?;
+    serve_solr(stage.operator, ON)?;
     let namespace = stage.namespace();
     namespace.apply(OBJECT)?;
     let status = namespace.wait("its ensemble", [THEIRS, NAME], AT_REST, |it| {
@@ -69,7 +71,7 @@ fn solr_indexes_and_searches_by_its_own_names_while_a_member_is_replaced() -> Re
         })?;
     check_old_data_is_respected(namespace)?;
     stage.operator.check_rights()?;
-    serve_solr(stage.operator, false)?;
+    serve_solr(stage.operator, OFF)?;
     stage.passed()
 }
 
@@ -124,9 +126,10 @@ fn check_old_data_is_respected(namespace: &Namespace<'_>) -> Result<()> {
     })
 }
 
-fn serve_solr(operator: Operator, on: bool) -> Result<()> {
+/// Changes these values of the operator's chart.
+pub(crate) fn serve_solr(operator: Operator, values: &str) -> Result<()> {
     let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/../charts/zookeeper-operator");
-    let values = format!("--set=solr.enabled={on},solr.installCrd={on}");
+    let values = format!("--set={values}");
     operator.cluster.helm(&[
         "upgrade",
         operator::NAME,

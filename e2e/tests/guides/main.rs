@@ -15,8 +15,10 @@ mod terminal;
 mod znodes;
 
 mod applications;
+mod back_to_apache;
 mod backup;
 mod command_line;
+mod evaluate;
 mod failover;
 mod install;
 mod kubernetes;

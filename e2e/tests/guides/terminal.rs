@@ -133,6 +133,15 @@ impl Terminal {
         Ok(output)
     }
 
+    /// Runs a block that must end with this exit code, and returns its output.
+    pub(crate) fn run_to_fail(&mut self, words: &str, code: u8) -> Result<String> {
+        let block = self.advance(words)?;
+        // In a list with `||`, bash would ignore the block's own `set -e`.
+        self.shell(&format!(
+            "set +e; (\n{block}); code=$?; set -e; [ $code = {code} ]"
+        ))
+    }
+
     /// Starts a block that runs until `Ctrl-C`, as if in another terminal.
     pub(crate) fn start(&mut self, words: &str) -> Result<()> {
         let block = self.advance(words)?;

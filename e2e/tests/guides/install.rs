@@ -291,7 +291,30 @@ fn a_published_release_names_its_images_and_stays_whole() -> Result<()> {
     terminal.shell(&format!(
         "for name in node operator zke; do {inspect} docker://HOST/team/zookeeper-$name:VERSION; done"
     ))?;
+    check_further_publications(&mut terminal, &login)?;
     terminal.passed()
+}
+
+/// Nothing is overwritten, and a registry without a third level takes the chart, as Docker Hub must.
+fn check_further_publications(terminal: &mut Terminal, login: &str) -> Result<()> {
+    for (arguments, words) in [
+        ("HOST/team release", "is published already"),
+        ("--charts HOST/other HOST/team new", "is another build"),
+        ("--charts HOST/No HOST/team new", "nothing was built"),
+    ] {
+        let said = terminal.shell(&format!("{login} PUBLISH {arguments} || echo code $?"))?;
+        shows(&said, &[words, "code 1"])?;
+    }
+    // The images are there already, as after a run that was interrupted before the chart.
+    let said = terminal.shell(&format!(
+        "{login} PUBLISH --charts HOST/team HOST/team release"
+    ))?;
+    let version = format!("--version {VERSION}+chart");
+    shows(&said, &[&version])?;
+    let template =
+        format!("helm template --plain-http oci://HOST/team/zookeeper-operator {version}");
+    let image = format!("/team/zookeeper-operator:{VERSION}\"");
+    shows(&terminal.shell(&template)?, &[&image])
 }
 
 /// Fetches programs of `.ci/packages`, and puts them on the terminal's `PATH`.
@@ -431,7 +454,7 @@ for program in zookeeper-node zookeeper-operator zke; do
 done"#;
 
 /// Skopeo's permission to use a registry without TLS.
-pub(crate) const TRUST_REGISTRY: &str = r#"mkdir -p ~/.config/containers
+const TRUST_REGISTRY: &str = r#"mkdir -p ~/.config/containers
 echo '{"default": [{"type": "insecureAcceptAnything"}]}' > ~/.config/containers/policy.json
 echo 'registry = [{location = "REGISTRY", insecure = true}]' > ~/.config/containers/registries.conf"#;
 

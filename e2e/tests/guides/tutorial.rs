@@ -1,9 +1,9 @@
-//! Follows `docs/guide/tutorial.md`. The new release is the same server under another tag.
+//! Follows `docs/guide/tutorial.md`. The new release is the same image by its digest. The registry has
+//! no TLS, and the README's ensemble runs already.
 
 use anyhow::{Result, ensure};
 use e2e::{needs, tools};
 
-use crate::install::TRUST_REGISTRY;
 use crate::install::deploy::{finish, prepare};
 use crate::install::registry::Access;
 use crate::terminal::shows;
@@ -15,9 +15,10 @@ fn on_the_cluster_a_new_user_gets_from_the_installation_to_a_restore() -> Result
     tools::prometheus()?;
     tools::packaged("promtool")?;
     let (stage, mut terminal) = prepare("tutorial", Access::Open)?;
-    terminal.shell(TRUST_REGISTRY)?;
     terminal.replace(" --file ", " --yes --file ");
-    terminal.replace("zke -e demo", "zke -n $OWN_NAMESPACE -e demo");
+    terminal.replace("zke -e shop", "zke -n $OWN_NAMESPACE -e shop");
+    terminal.shell("./deploy --registry REGISTRY --yes")?;
+    let readmes = stage.at_rest()?.0["metadata"]["generation"].take();
 
     terminal.open("docs/guide/tutorial.md")?;
     terminal.save("kind: ZooKeeperEnsemble", "tutorial.yaml")?;
@@ -27,17 +28,24 @@ fn on_the_cluster_a_new_user_gets_from_the_installation_to_a_restore() -> Result
     terminal.run("kubectl scale")?;
     terminal.save("scrape_configs", "prometheus.yml")?;
     terminal.start("port-forward")?;
-    terminal.until("promtool query instant http://127.0.0.1:8081 zookeeper_operator_ensemble_epoch | grep demo")?;
+    terminal.until("promtool query instant http://127.0.0.1:8081 zookeeper_operator_ensemble_epoch | grep shop")?;
     shows(&terminal.run("--now")?, &["firing"])?;
     terminal.run("kubectl patch")?;
-    let members = stage
-        .namespace
-        .list("pods", "zookeeper.ensemble.dev/role")?;
-    let new = terminal.shell("printf REGISTRY/zookeeper-node:next")?;
-    let is_new = |pod: &serde_json::Value| pod["spec"]["containers"][0]["image"] == new;
+    let members = stage.namespace.list(
+        "pods",
+        "zookeeper.ensemble.dev/role,zookeeper.ensemble.dev/ensemble=shop",
+    )?;
+    let is_new = |pod: &serde_json::Value| {
+        let image = pod["spec"]["containers"][0]["image"].as_str();
+        image.is_some_and(|it| it.contains("/zookeeper-node@sha256:"))
+    };
     ensure!(members.len() == 5 && members.iter().all(is_new));
-    shows(&terminal.run("/data-demo-")?, &["hello"])?;
+    shows(&terminal.run("/data-shop-")?, &["hello"])?;
     terminal.run("kubectl delete -f")?;
-    ensure!(stage.namespace.list("pvc", "")?.is_empty());
+    let claims = stage
+        .namespace
+        .list("pvc", "zookeeper.ensemble.dev/ensemble!=demo")?;
+    ensure!(claims.is_empty());
+    ensure!(stage.demo().see()?.0["metadata"]["generation"] == readmes);
     finish(stage, terminal)
 }

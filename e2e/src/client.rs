@@ -1,18 +1,19 @@
 //! A single blocking connection to a server under test. Unlike `node_client::Client` it never pings
 //! or reconnects by itself, so a test decides on every request and sees every broken connection.
 
-use std::io;
+use std::io::{self, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bytes::{Bytes, BytesMut};
 use node_client::blocking::Connection;
-use node_client::frames::{Xids, write_encoded};
-use node_client::{SessionId, Ticket, Zxid, op};
+use node_client::frames::Xids;
+use node_client::{Frozen, SessionId, Ticket, Zxid, op};
 use node_core::jute::{Jute, Reader};
 use node_core::proto::client::{
-    CreateRequest, NOTIFICATION_XID, OpCode, PING_XID, Request as CoreRequest,
+    CreateRequest, NOTIFICATION_XID, OpCode, PING_XID, Request as CoreRequest, RequestHeader,
+    write_frame,
 };
 use node_core::proto::data::{Acl, Stat};
 use sasl::{Initiator, Password, Service, Step};
@@ -89,19 +90,19 @@ impl Request {
     /// A setData.
     #[must_use]
     pub fn set(path: &str, data: &[u8], version: i32) -> Self {
-        Self::of(&op::set(path, data.to_vec(), Some(version)))
+        Self::of(&op::set(path, data.to_vec(), Some(version)).thaw())
     }
 
     /// A delete that accepts any version.
     #[must_use]
     pub fn delete(path: &str) -> Self {
-        Self::of(&op::delete(path, None))
+        Self::of(&op::delete(path, None).thaw())
     }
 
     /// A getData without a watch.
     #[must_use]
     pub fn get(path: &str) -> Self {
-        Self::of(&op::get(path))
+        Self::of(&op::get(path).thaw())
     }
 
     /// An exists without a watch.
@@ -146,7 +147,12 @@ impl Request {
 
     /// Appends the request to `out` as a frame with this xid.
     pub fn write_frame(&self, xid: i32, out: &mut BytesMut) {
-        write_encoded(xid, self.op, &self.body, out);
+        // `node-client` can name only the operations that it has frozen.
+        let op = self.op as i32;
+        write_frame(out, |out| {
+            RequestHeader { xid, op }.write(out);
+            out.extend_from_slice(&self.body);
+        });
     }
 }
 
@@ -397,10 +403,14 @@ impl Client {
 
     /// Sends requests. The caller must then receive their replies in order.
     pub fn send(&mut self, requests: &[Request]) -> io::Result<()> {
-        let numbered = requests
-            .iter()
-            .map(|it| (self.xids.next(it.op), it.op, &it.body[..]));
-        self.connection.send(numbered)
+        let mut out = BytesMut::new();
+        for request in requests {
+            // A later operation has no fixed xid, and so is numbered like a read.
+            let op = node_client::OpCode::from_number(request.op as i32);
+            let xid = self.xids.next(op.unwrap_or(node_client::OpCode::GetData));
+            request.write_frame(xid, &mut out);
+        }
+        self.connection.stream.get_mut().write_all(&out)
     }
 
     /// Waits for the next reply. Watch events that arrive before it are added to `events`.

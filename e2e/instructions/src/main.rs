@@ -17,11 +17,13 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Bytes, BytesMut};
 use clap::Parser;
-use node_client::frames::write_encoded;
-use node_client::{CreateMode, op};
+use node_client::{CreateMode, Frozen, op};
+use node_core::jute::Jute;
 use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
 use node_core::member::session::SessionTracker;
-use node_core::proto::client::{OpCode, ReplyHeader, Request, write_reply};
+use node_core::proto::client::{
+    OpCode, ReplyHeader, Request, RequestHeader, write_frame, write_reply,
+};
 use node_core::proto::data::Id;
 use node_core::proto::txn::TxnEntry;
 use node_core::quorum::config::QuorumConfig;
@@ -136,7 +138,7 @@ fn callgrind(name: &str, requests: u64, sampling: Sampling) -> Result<u64> {
 }
 
 fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
-    let create = |path: &str, mode: CreateMode| op::create(path, DATA, mode);
+    let create = |path: &str, mode: CreateMode| op::create(path, DATA, mode).thaw();
     let mut server = Server::new();
     server.write(
         OpCode::Create2,
@@ -149,8 +151,8 @@ fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
             &frame(&create(&key, CreateMode::Persistent)),
         )?;
         let request = match name {
-            "get" => op::get(&key),
-            "set" => op::set(&key, DATA.to_vec(), Some(-1)),
+            "get" => op::get(&key).thaw(),
+            "set" => op::set(&key, DATA.to_vec(), Some(-1)).thaw(),
             "create" => create("/bench/n-", CreateMode::PersistentSequential),
             _ => bail!("{name} is not one of {NAMES:?}"),
         };
@@ -177,9 +179,11 @@ fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
 }
 
 fn frame(request: &Request) -> Bytes {
-    let (mut body, mut frame) = (BytesMut::new(), BytesMut::new());
-    request.encode(&mut body);
-    write_encoded(1, request.op(), &body, &mut frame);
+    let (op, mut frame) = (request.op() as i32, BytesMut::new());
+    write_frame(&mut frame, |out| {
+        RequestHeader { xid: 1, op }.write(out);
+        request.encode(out);
+    });
     frame.freeze()
 }
 

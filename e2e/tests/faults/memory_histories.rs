@@ -23,9 +23,9 @@ use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word, wait_for};
 use e2e::{needs, tools};
 use fastrand::Rng;
-use node_client::{CreateMode, ErrorCode, Request as Op, op};
+use node_client::{CreateMode, ErrorCode, Frozen, op};
 use node_core::budget::{Budget, RESERVES, Share, reserve};
-use node_core::proto::client::{OpCode, SetWatches};
+use node_core::proto::client::{OpCode, Request as Op, SetWatches};
 use node_core::proto::data::{Acl, Id};
 use node_core::zxid::Zxid;
 use zoo::usage::{Fill, Usage};
@@ -313,7 +313,8 @@ impl World {
             let numbers = self.named..self.named + count;
             self.named = numbers.end;
             let creates = numbers.clone().map(|n| {
-                let mut create = op::create(&path(n), vec![7; bytes], CreateMode::Persistent);
+                let mut create =
+                    op::create(&path(n), vec![7; bytes], CreateMode::Persistent).thaw();
                 if let Op::Create(create) = &mut create {
                     create.acl = acl(n, entries).into();
                 }
@@ -327,7 +328,7 @@ impl World {
     }
 
     fn fill_with_locks(&mut self, bytes: usize) -> Result<()> {
-        let lock = op::create("/lock-", vec![7; bytes], CreateMode::EphemeralSequential);
+        let lock = op::create("/lock-", vec![7; bytes], CreateMode::EphemeralSequential).thaw();
         // A server that is away would pass for one that has no room for sessions.
         let running = self.ensemble.servers.iter().find(|it| it.pid().is_some());
         let address = running.context("no server runs")?.address();
@@ -349,7 +350,7 @@ impl World {
         for some in self.nodes.chunks_mut(batch(largest + more)) {
             let sets = some
                 .iter()
-                .map(|(n, bytes)| op::set(&path(*n), vec![8; bytes + more], None));
+                .map(|(n, bytes)| op::set(&path(*n), vec![8; bytes + more], None).thaw());
             if !succeeds(&mut client, sets)? {
                 break;
             }
@@ -435,7 +436,9 @@ impl World {
             .partition(|(at, _)| stays(*at));
         self.nodes.extend(kept.into_iter().map(|(_, node)| node));
         for some in doomed.chunks(500) {
-            let deletes = some.iter().map(|(_, (n, _))| op::delete(&path(*n), None));
+            let deletes = some
+                .iter()
+                .map(|(_, (n, _))| op::delete(&path(*n), None).thaw());
             ensure!(succeeds(&mut client, deletes)?, "a delete was refused");
         }
         for (at, owner) in std::mem::take(&mut self.owners).into_iter().enumerate() {
@@ -473,7 +476,7 @@ impl World {
         for some in self.nodes.rchunks(batch(self.largest())) {
             let sets = some
                 .iter()
-                .map(|(n, bytes)| op::set(&path(*n), vec![9; *bytes], None));
+                .map(|(n, bytes)| op::set(&path(*n), vec![9; *bytes], None).thaw());
             ensure!(
                 succeeds(&mut client, sets)?,
                 "data of the same size was refused"

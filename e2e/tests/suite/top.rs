@@ -10,7 +10,8 @@ use e2e::config::Role;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, Spec};
 use e2e::zke::Zke;
-use node_client::{Acl, Request as Asked};
+use node_client::Acl;
+use node_core::proto::client::Request as Asked;
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(40);

@@ -7,9 +7,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use node_client::{Client, ErrorCode, Pending, Request, Response};
+use node_client::{Client, ErrorCode, Pending};
 use node_core::limits;
-use node_core::proto::client::Restore;
+use node_core::proto::client::{Request, Response, Restore};
 use node_core::replica::path;
 pub use node_core::replica::tree::Scope;
 use node_core::replica::tree::{Comparison, DataTree, Owner, Restoration, Task};
@@ -163,7 +163,7 @@ impl<'a> Plan<'a> {
         begun.map_err(Error::before_begin)?;
         let outcome = self.drive(&mut restoration, client, progress).await;
         let (path, step) = ("/".into(), Restore::End);
-        let ended = client.request(Request::Restore { path, step });
+        let ended = client.request_open(Request::Restore { path, step });
         outcome.and(wait(ended, "/".into(), |_| false).await)
     }
 
@@ -180,7 +180,7 @@ impl<'a> Plan<'a> {
                 Task::Continue => {}
                 Task::Send(request) => {
                     let path = request.path().unwrap_or("/").to_owned();
-                    in_flight.push_back((client.request(request), path));
+                    in_flight.push_back((client.request_open(request), path));
                 }
                 Task::Receive => {
                     let (reply, path) = in_flight.pop_front().expect("a step was sent");

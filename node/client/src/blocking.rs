@@ -6,10 +6,11 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
-use node_wire::proto::client::{OpCode, ReplyHeader};
+use node_wire::proto::client::ReplyHeader;
 use node_wire::zxid::Zxid;
 
 use crate::frames::{Ticket, split_reply, write_encoded};
+use crate::frozen::OpCode;
 
 /// A connection that sends only what it is told to, valid or not.
 #[derive(Debug)]

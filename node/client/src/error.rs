@@ -2,9 +2,9 @@
 
 use std::io;
 
-use node_wire::proto::client::OpCode;
 use node_wire::proto::code::ErrorCode;
 
+use crate::frozen::OpCode;
 use crate::state::End;
 
 /// The reason why a call has no result.

@@ -7,10 +7,11 @@ use std::{fmt, io};
 use bytes::{Buf, Bytes, BytesMut};
 use node_wire::jute::{Jute, Reader};
 use node_wire::proto::client::{
-    ConnectRequest, ConnectResponse, OpCode, PING_XID, ReplyHeader, Request, RequestHeader,
-    write_frame,
+    ConnectRequest, ConnectResponse, PING_XID, ReplyHeader, RequestHeader, write_frame,
 };
 use node_wire::zxid::{SessionId, Zxid};
+
+use crate::frozen::{Frozen, OpCode, Request, open};
 
 /// All that a client needs to resume a session.
 #[derive(Clone, PartialEq, Eq)]
@@ -85,10 +86,14 @@ pub struct Xids(i32);
 impl Xids {
     /// The xid of the next request. Some operations have a fixed one.
     pub fn next(&mut self, op: OpCode) -> i32 {
+        self.next_open(op.thaw())
+    }
+
+    pub(crate) fn next_open(&mut self, op: open::OpCode) -> i32 {
         match op {
-            OpCode::Ping => PING_XID,
-            OpCode::Auth => AUTH_XID,
-            OpCode::SetWatches | OpCode::SetWatches2 => SET_WATCHES_XID,
+            open::OpCode::Ping => PING_XID,
+            open::OpCode::Auth => AUTH_XID,
+            open::OpCode::SetWatches | open::OpCode::SetWatches2 => SET_WATCHES_XID,
             _ => {
                 self.0 = self.0 % i32::MAX + 1;
                 self.0
@@ -99,6 +104,10 @@ impl Xids {
 
 /// Appends the frame of a request.
 pub fn write_request(xid: i32, request: &Request, out: &mut BytesMut) {
+    write_open(xid, &request.clone().thaw(), out);
+}
+
+pub(crate) fn write_open(xid: i32, request: &open::Request, out: &mut BytesMut) {
     write_frame(out, |out| {
         let op = request.op() as i32;
         RequestHeader { xid, op }.write(out);

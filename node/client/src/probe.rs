@@ -6,7 +6,6 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use node_wire::proto::client::OpCode;
 use node_wire::zxid::Zxid;
 use sasl::{Initiator, Password};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -16,6 +15,7 @@ use crate::client::Client;
 use crate::endpoint::{Endpoint, Socket};
 use crate::error::Error;
 use crate::frames::{Ticket, Xids, split_reply, take_frame, write_encoded};
+use crate::frozen::OpCode;
 use crate::state::End;
 
 /// The lines of `conf` and `mntr`, as far as the server allows these words, and what was measured:

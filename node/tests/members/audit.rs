@@ -4,11 +4,10 @@ use std::io::{Read, Write};
 
 use bytes::BytesMut;
 use expect_test::expect;
-use node_client::frames::write_request;
 use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::AclList;
 
-use crate::ensemble::{Ensemble, wait};
+use crate::ensemble::{Ensemble, wait, write_request};
 
 fn delete(path: &str) -> Request {
     Request::Delete {

@@ -14,8 +14,8 @@ use node::storage::simulated::SimDisk;
 use node::threads;
 use node_client::Ticket;
 use node_client::blocking::{Connection, four_letter_word};
-use node_core::jute::Reader;
-use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::jute::{Jute, Reader};
+use node_core::proto::client::{CreateRequest, OpCode, Request, RequestHeader, write_frame};
 use node_core::proto::data::AclList;
 use node_core::zxid::Zxid;
 use parking_lot::{Condvar, Mutex};
@@ -349,6 +349,20 @@ impl Drop for Ensemble {
     }
 }
 
+/// Appends the frame of a request. `node-client` can name only the operations that it has frozen.
+pub(crate) fn write_request(xid: i32, request: &Request, out: &mut BytesMut) {
+    let mut body = BytesMut::new();
+    request.encode(&mut body);
+    write_encoded(xid, request.op(), &body, out);
+}
+
+fn write_encoded(xid: i32, op: OpCode, body: &[u8], out: &mut BytesMut) {
+    write_frame(out, |out| {
+        RequestHeader { xid, op: op as i32 }.write(out);
+        out.extend_from_slice(body);
+    });
+}
+
 /// Writes a text to a port, and reads the whole answer.
 pub(crate) fn ask(port: u16, words: &str) -> io::Result<String> {
     four_letter_word(("127.0.0.1", port), words, TIMEOUT, usize::MAX)
@@ -413,10 +427,15 @@ impl Client {
     pub(crate) fn send_all(&mut self, requests: &[(OpCode, impl AsRef<[u8]>)]) -> io::Result<i32> {
         let first = self.xid + 1;
         self.xid += requests.len() as i32;
-        let numbered = (first..)
-            .zip(requests)
-            .map(|(xid, (op, body))| (xid, *op, body.as_ref()));
-        self.connection.send(numbered).map(|()| first)
+        let mut out = BytesMut::new();
+        for (xid, (op, body)) in (first..).zip(requests) {
+            write_encoded(xid, *op, body.as_ref(), &mut out);
+        }
+        self.connection
+            .stream
+            .get_mut()
+            .write_all(&out)
+            .map(|()| first)
     }
 
     /// Reads at most this many bytes, whatever they are. Returns their number.

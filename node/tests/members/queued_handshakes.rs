@@ -5,10 +5,9 @@ use std::io::{Read, Write};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use node_client::frames::write_request;
 use node_core::proto::client::Request;
 
-use crate::ensemble::{Ensemble, TIMEOUT, wait};
+use crate::ensemble::{Ensemble, TIMEOUT, wait, write_request};
 use crate::time::pace;
 
 /// The client sends a delete behind its handshake, gets no answer, and creates the node through

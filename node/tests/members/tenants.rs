@@ -1,7 +1,7 @@
 //! Confined clients keep their data and their watches through new passwords and late logins.
 //! Servers follow the files with passwords.
 
-use node_client::{CreateMode, CreateOptions, Initiator, Password, op};
+use node_client::{CreateMode, CreateOptions, Frozen, Initiator, Password, op};
 use node_core::proto::client::{Request, SetWatches};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Id, perms};
@@ -30,12 +30,15 @@ fn a_granted_password_stands_for_the_earlier_ones_of_its_user_and_for_nobody_els
             id: id.clone(),
         };
         let options = CreateOptions::from(CreateMode::Persistent).acl(vec![Acl { perms, id }]);
-        assert_eq!(ask(&mut root, &op::create(path, "", options)), OK);
+        assert_eq!(ask(&mut root, &op::create(path, "", options).thaw()), OK);
     }
     let mut grant = |ids: String| {
         let text = format!("/ann\nsasl:ann\n{ids}");
         assert_eq!(
-            ask(&mut root, &op::set("/zookeeper/grants/ann", text, None)),
+            ask(
+                &mut root,
+                &op::set("/zookeeper/grants/ann", text, None).thaw()
+            ),
             OK
         );
     };
@@ -44,12 +47,12 @@ fn a_granted_password_stands_for_the_earlier_ones_of_its_user_and_for_nobody_els
             path: "/ann/own".into(),
         };
         let reads = [
-            op::get("/ann/own"),
+            op::get("/ann/own").thaw(),
             get_acl,
-            op::get("/ann/fixed"),
-            op::get("/ann/other"),
+            op::get("/ann/fixed").thaw(),
+            op::get("/ann/other").thaw(),
         ];
-        let writes = ["/ann/own", "/ann/fixed"].map(|path| op::set(path, "x", None));
+        let writes = ["/ann/own", "/ann/fixed"].map(|path| op::set(path, "x", None).thaw());
         (
             reads.map(|it| ask(client, &it)),
             writes.map(|it| ask(client, &it)),
@@ -72,7 +75,7 @@ fn a_granted_password_stands_for_the_earlier_ones_of_its_user_and_for_nobody_els
     assert_eq!(
         ask(
             &mut scene.login("super:first"),
-            &op::set("/ann/own", "y", None)
+            &op::set("/ann/own", "y", None).thaw()
         ),
         OK
     );
@@ -173,7 +176,7 @@ impl Scene {
             assert_eq!(
                 ask(
                     &mut root,
-                    &op::create(path, data.to_owned(), CreateMode::Persistent)
+                    &op::create(path, data.to_owned(), CreateMode::Persistent).thaw()
                 ),
                 OK
             );

@@ -6,10 +6,9 @@ use std::io::{Read, Write};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use node_client::frames::write_request;
 use node_core::proto::client::Request;
 
-use crate::ensemble::{Ensemble, wait};
+use crate::ensemble::{Ensemble, wait, write_request};
 use crate::own_process::{alone, bytes_of};
 use crate::time::pace;
 

@@ -4,8 +4,8 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow};
+use node_client::CreateRequest;
 use node_client::{Client, Error, ErrorCode, Request};
-use node_core::proto::client::CreateRequest;
 
 use crate::output::{self, Progress};
 use crate::walk::BATCH;

@@ -1,9 +1,8 @@
 //! The table of all operations: everything that is known of each, in one place
 //! (docs/reference/protocol.md §1.5).
 //!
-//! The table is closed. `node-client` re-exports its enums, so another row would break each program
-//! with a complete `match`, and `node/client/public-items` refuses it. A new operation needs a
-//! second table, whose enums are `non_exhaustive`.
+//! A new operation is a new row. It breaks no program, because `node-client` offers frozen enums of
+//! its own.
 
 use bytes::{Bytes, BytesMut};
 

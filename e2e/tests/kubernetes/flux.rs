@@ -42,14 +42,30 @@ fn flux_installs_upgrades_corrects_drift_and_prunes() -> Result<()> {
     AddOn::build("flux")?;
     let cluster = stage.operator.cluster;
     cluster.helm(&["uninstall", NAME, "-n", NAMESPACE, "--wait"])?;
-    cluster.kubectl(&["delete", "crd", KIND])?;
+    delete_crds(cluster)?;
     let add_on = AddOn::start(&CONTROLLERS)?;
     let done = manage(&stage);
     // The other tests need the usual operator, whatever has happened.
-    let removed = cluster.kubectl(&["delete", "namespace", "flux-system", "--timeout=2m"]);
+    let removed = remove_flux(cluster);
     drop(add_on);
     done.and(removed).and(stage.operator.install())?;
     stage.passed()
+}
+
+/// Flux uninstalls a release only while its namespace still has Helm's record.
+fn remove_flux(cluster: &Cluster) -> Result<()> {
+    for kind in ["kustomizations", "helmreleases"] {
+        cluster.kubectl(&["delete", kind, "--all", "-n=flux-system", "--timeout=2m"])?;
+    }
+    cluster.kubectl(&["delete", "namespace", "flux-system", "--timeout=2m"])?;
+    delete_crds(cluster)
+}
+
+/// They outlive a release, and the next one would find their fields owned by another Helm.
+fn delete_crds(cluster: &Cluster) -> Result<()> {
+    let access = "zookeeperaccesses.zookeeper.ensemble.dev";
+    let delete = ["delete", "crd", KIND, access, "--ignore-not-found"];
+    cluster.kubectl(&delete).map(drop)
 }
 
 fn manage(stage: &Stage) -> Result<()> {

@@ -57,7 +57,17 @@ fn there_and_back(stage: &Stage) -> Result<()> {
 
     helm(operator, &["rollback", NAME, "--wait"])?;
     wait_for_operator()?;
-    ensemble.apply(&wanted(0))?;
+    // Kubernetes cannot convert the owners of fields any more, and forgets them.
+    let forced = [
+        "apply",
+        "--server-side",
+        "--force-conflicts",
+        "-f=-",
+        "-n",
+        &namespace.name,
+    ];
+    let mut kubectl = operator.cluster.command("kubectl", &forced);
+    e2e::kube::program::run(&mut kubectl, &wanted(0).manifest("demo"))?;
     let seen = ensemble.wait_at_rest(AT_REST)?;
     ensure!(seen.members().len() == 3 && seen.0["spec"]["labels"]["team"] == "search");
     Ok(())

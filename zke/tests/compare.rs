@@ -3,16 +3,36 @@
 use crate::stage::Stage;
 
 #[test]
-fn a_server_equals_itself_and_tells_its_costs() {
-    let mut stage = Stage::without_server();
-    stage.start("4lw.commands.whitelist=mntr");
-    stage.ok("zke create -p /app/a 1");
-    let said = stage.ok("zke compare --with $ZKE_SOURCE /app");
-    assert!(said.starts_with("trees    equal in 2 nodes\n"), "{said}");
-    assert!(said.contains("give each member 128.0 MiB"), "{said}");
-    let summary = stage.json("zke compare --with $ZKE_SOURCE -o json");
-    assert_eq!(summary["different"], 0);
+fn equal_servers_are_equal_also_below_a_chroot_and_the_second_tells_its_costs() {
+    let (source, mut other) = (Stage::new(), Stage::without_server());
+    other.start("4lw.commands.whitelist=mntr");
+    for stage in [&source, &other] {
+        stage.ok("zke create -p /app/a 1");
+    }
+    let compare = format!("zke compare --with {}", other.ok("echo -n $ZKE_SOURCE"));
+    for scope in ["/app", "-s $ZKE_SOURCE/app"] {
+        let said = source.ok(&format!("{compare} {scope}"));
+        assert!(said.starts_with("trees    equal in 2 nodes\n"), "{said}");
+        assert!(said.contains("give each member 128.0 MiB"), "{said}");
+    }
+    let summary = source.json(&format!("{compare} -o json"));
+    assert!(summary["different"] == 0 && summary["isWhole"] == true);
     assert!(summary["standby"]["residentBytes"].as_u64() > Some(1 << 20));
+    let said = source.ok(&format!("{compare} /zookeeper/config"));
+    assert!(said.contains("equal in 0 nodes"), "{said}");
+}
+
+#[test]
+fn no_server_is_compared_with_itself() {
+    let stage = Stage::new();
+    for (with, words) in [
+        ("$ZKE_SOURCE", "on both sides"),
+        ("localhost:${ZKE_SOURCE#*:}", "on both sides"),
+        ("127.0.0.1:1,$ZKE_SOURCE", "one address"),
+    ] {
+        let (code, said) = stage.run(&format!("zke compare --with {with}"));
+        assert!(code == 2 && said.contains(words), "{said}");
+    }
 }
 
 #[test]
@@ -31,8 +51,10 @@ fn differences_are_named_and_hidden_nodes_are_not_called_equal() {
         assert!(said.contains(words), "{said}");
     }
 
-    source.ok("zke create /secret --acl ip:192.0.2.1:cdrwa");
-    let (code, said) = source.run("zke compare --with $ZKE_SOURCE");
+    for stage in [&source, &other] {
+        stage.ok("zke create /secret --acl ip:192.0.2.1:cdrwa");
+    }
+    let (code, said) = source.run(&format!("zke compare --with {with} /secret"));
     assert!(
         code == 4 && said.contains("that this login may read"),
         "{said}"

@@ -8,10 +8,11 @@ mod verdict;
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use futures::future::try_join;
-use node_client::Client;
+use node_client::{Client, Endpoint};
 use serde_json::json;
+use tokio::net::lookup_host;
 use tokio::time::sleep;
 
 use self::costs::Costs;
@@ -19,6 +20,7 @@ use self::verdict::Verdict;
 use super::pairs::{Pair, Pairs};
 use crate::context::Context;
 use crate::output::{self, Exit, Lines, Output, Progress};
+use crate::servers::Servers;
 use crate::view::{Detail, View};
 use crate::walk::BATCH;
 
@@ -34,11 +36,39 @@ pub(crate) struct Compare {
 
 impl Compare {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
-        let mut standby = cx.other(self.with, None);
+        let source = cx.servers().await?;
+        // The two have one tree, so the source's chroot is the standby's, too.
+        let mut with = self.with;
+        if !with.contains('/') {
+            with += &cx.root.enter("/");
+        }
+        let mut standby = cx.other(with, None);
+        refuse_same_server(&source, &standby.servers().await?).await?;
         let compared = compare(cx, &mut standby, &cx.path(&self.path)?).await;
         standby.close().await;
         compared
     }
+}
+
+/// A session takes any server of its list, and each server equals itself.
+async fn refuse_same_server(source: &Servers, standby: &Servers) -> Result<()> {
+    let [standby] = &standby.endpoints[..] else {
+        bail!(Exit::Usage.because("--with takes one address, that of the standby"));
+    };
+    // The session reports a name that is unknown.
+    let resolve =
+        async |it: &Endpoint| Vec::from_iter(lookup_host(&it.address).await.into_iter().flatten());
+    let own = resolve(standby).await;
+    for server in &source.endpoints {
+        let address = &server.address;
+        ensure!(
+            !resolve(server).await.iter().any(|it| own.contains(it)),
+            Exit::Usage.because(format!(
+                "{address} is on both sides. Name the ensemble with -s, and the standby with --with"
+            ))
+        );
+    }
+    Ok(())
 }
 
 async fn compare(cx: &mut Context, standby: &mut Context, top: &str) -> Result<()> {
@@ -48,9 +78,12 @@ async fn compare(cx: &mut Context, standby: &mut Context, top: &str) -> Result<(
     let mut pairs = Pairs::start(sides.views(), top).await?;
     let (mut tally, mut suspects) = (Tally::default(), Vec::new());
     while let Some(pair) = pairs.next().await? {
-        tally.nodes += 1;
         // A standby lists itself among the servers, and each server counts for its quotas alone.
-        if !pair.any().is_kept_by_servers() && verdict::change(&pair).is_some() {
+        if pair.any().is_kept_by_servers() {
+            continue;
+        }
+        tally.nodes += 1;
+        if verdict::change(&pair).is_some() {
             suspects.push(pair.any().path.clone());
         }
     }
@@ -134,7 +167,8 @@ impl Tally {
     fn show(&self, output: Output, is_whole: bool, costs: Option<&Costs>) -> Result<()> {
         if output.is_json() {
             return output::json(&json!({
-                "nodes": self.nodes, "different": self.different, "restless": self.restless, "standby": costs,
+                "nodes": self.nodes, "different": self.different, "restless": self.restless,
+                "isWhole": is_whole, "standby": costs,
             }));
         }
         let nodes = output::count(self.nodes - self.restless.len(), "node");

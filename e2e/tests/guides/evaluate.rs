@@ -35,7 +35,10 @@ fn a_trial_leaves_no_trace_and_reports_a_planted_difference() -> Result<()> {
 
         let mut terminal = beside(&source)?;
         terminal.run("standby=true")?;
-        shows(&terminal.run("nohup")?, &["observer"])?;
+        // A second start must not lose the first one's process id.
+        for _ in 0..2 {
+            shows(&terminal.run("nohup")?, &["observer"])?;
+        }
         writers.wait_progress(100, MAX_WAIT)?;
         for _ in 0..5 {
             terminal.run("compare")?;

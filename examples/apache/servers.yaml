@@ -2,16 +2,16 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: zk
+  name: apache-zk
 spec:
   replicas: 3
-  serviceName: zk-headless
+  serviceName: apache-zk-headless
   podManagementPolicy: Parallel
   selector:
-    matchLabels: {app: zk}
+    matchLabels: {app: apache-zk}
   template:
     metadata:
-      labels: {app: zk}
+      labels: {app: apache-zk}
     spec:
       securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: {type: RuntimeDefault}}
       containers:
@@ -20,11 +20,13 @@ spec:
           env:
             - name: ZOO_MY_ID
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
-            - name: ZOO_SERVERS
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: ZOO_SERVERS # Curator takes these names from the servers, also in other namespaces.
               value: >-
-                server.0=zk-0.zk-headless:2888:3888;2181
-                server.1=zk-1.zk-headless:2888:3888;2181
-                server.2=zk-2.zk-headless:2888:3888;2181
+                server.0=apache-zk-0.apache-zk-headless.$(NAMESPACE).svc:2888:3888;2181
+                server.1=apache-zk-1.apache-zk-headless.$(NAMESPACE).svc:2888:3888;2181
+                server.2=apache-zk-2.apache-zk-headless.$(NAMESPACE).svc:2888:3888;2181
             - {name: ZOO_DATA_LOG_DIR, value: /data} # The copy has snapshots and logs in one folder.
             - {name: ZOO_INIT_LIMIT, value: "10"}
             - {name: ZOO_SYNC_LIMIT, value: "5"}

@@ -4,7 +4,7 @@
 use std::process::Command;
 use std::time::SystemTime;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::kube::bed::{self, Bed, Group};
 use e2e::kube::cluster::Capability;
 use e2e::kube::ensemble::{Ensemble, Wanted};
@@ -14,7 +14,6 @@ use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::Namespace;
 use e2e::kube::operator::Operator;
 use e2e::kube::program::show;
-use e2e::kube::source::Source;
 use e2e::needs;
 use e2e::report::say;
 use e2e::zke::Zke;
@@ -39,6 +38,8 @@ fn on_the_cluster_all_data_goes_to_a_stateful_set_of_apaches() -> Result<()> {
     let demo = Ensemble::create(namespace, "demo", &wanted)?;
     stage.at_rest()?;
     terminal.replace("kubectl zke", "zke -n $OWN_NAMESPACE");
+    // The page's only port is one inside a pod, which must not be moved to a free one.
+    terminal.replace(&terminal.address(2181).port().to_string(), "2181");
     terminal.shell(SET_UP)?;
     // The successor has another id than its place, and its log begins with a snapshot.
     terminal.shell("kubectl zke replace demo --member 2 --yes")?;
@@ -48,7 +49,7 @@ fn on_the_cluster_all_data_goes_to_a_stateful_set_of_apaches() -> Result<()> {
 
     terminal.open(PAGE)?;
     terminal.run("services.yaml")?;
-    let hosts = format!("{},zk:2181", demo.connect()?);
+    let hosts = format!("apache-zk.{}.svc:2181,{}", namespace.name, demo.connect()?);
     let load = Load::start(namespace, "load", &Plan::steady(&hosts))?;
     fail_and_undo(&mut terminal)?;
     load.wait_progress(20, CHANGE)?;
@@ -74,22 +75,30 @@ fn on_the_cluster_all_data_goes_to_a_stateful_set_of_apaches() -> Result<()> {
         began.elapsed()?
     ));
     ensure!(table.total().watches_lost == 0, "a watch was lost");
+    terminal.open(PAGE)?;
+    shows(&terminal.run("resume")?, &["Nothing is undone"])?;
     terminal.run("delete zke")?;
 
     // The trees can be compared once only the load writes.
     namespace.kubectl(&["delete", "pods", "--selector=bed=demo", "--grace-period=1"])?;
-    terminal.until("kubectl exec zk-0 -- sh -c 'echo mntr | nc -w 2 localhost 2181' | grep 'zk_global_sessions.4$'")?;
-    load.finish(&Source::addresses(namespace))?;
-    for pod in ["pod/zk-0", "pod/zk-1", "pod/zk-2"] {
+    terminal.until("kubectl exec apache-zk-0 -- sh -c 'echo mntr | nc -w 2 localhost 2181' | grep 'zk_global_sessions.4$'")?;
+    let domain = format!("apache-zk-headless.{}.svc.cluster.local", namespace.name);
+    load.finish(&[0, 1, 2].map(|it| format!("apache-zk-{it}.{domain}:2181")))?;
+    for pod in ["pod/apache-zk-0", "pod/apache-zk-1", "pod/apache-zk-2"] {
         ensure!(export(namespace, pod)? == kept, "{pod} has other data");
     }
-    let forward = Forward::start(namespace, "service/zk", 2181)?;
+    check_counter_and_acl(namespace)?;
+    stage.passed(terminal)
+}
+
+fn check_counter_and_acl(namespace: &Namespace<'_>) -> Result<()> {
+    let forward = Forward::start(namespace, "service/apache-zk", 2181)?;
     let apache = Zke::on(&forward.address.to_string());
     let next = apache.run(&["create", "--sequential", "/kept/queue/job-"])?;
     shows(&next, &["job-0000000003"])?;
-    let refused = apache.attempt(&["get", "/kept/secret"])?;
-    ensure!(refused.is_err(), "the ACL has no effect");
-    stage.passed(terminal)
+    let refused = apache.attempt(&["set", "/kept/anns", "other"])?;
+    let refusal = refused.err().context("the ACL has no effect")?;
+    shows(&refusal, &["no permission"])
 }
 
 /// No server may start after a copy that has failed.
@@ -112,7 +121,7 @@ cp "$REPOSITORY"/examples/apache/* .
 sed -i 's|image: zookeeper:.*|image: localhost/zookeeper-apache:e2e|' *.yaml
 ZKE_PASSWORD=secret kubectl zke shell demo --digest ann --yes <<END
 create -p /kept/queue
-create /kept/secret value --acl auth::cdrwa
+create /kept/anns value --acl auth::cdrwa,world:anyone:r
 create --sequential /kept/queue/job-
 create --sequential /kept/queue/job-
 create --sequential /kept/queue/job-

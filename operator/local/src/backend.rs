@@ -405,7 +405,7 @@ impl LocalBackend {
                 stages: vec![member.stage],
                 stale_file: zoo_cfg.is_some_and(|file| {
                     peer_type(file) != record.role
-                        || live::is_behind_manifest(file, wanted.template(record.role))
+                        || live::is_behind_manifest(file, &wanted.template(record.role).keys)
                 }),
                 answer,
                 pod: PodFacts {

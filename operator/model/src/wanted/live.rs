@@ -9,7 +9,9 @@ use zoo::keys::{LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 use zoo::site::SITES;
 
 use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Template;
+
+/// The keys of a member's template.
+type Keys = BTreeMap<String, String>;
 
 /// What the operator knows of a running member, beyond its template.
 #[derive(Clone, Copy, Debug)]
@@ -27,15 +29,15 @@ pub struct Facts<'a> {
 }
 
 /// An existing `zoo.cfg` with the present value of each key. `None` if it has them all.
-pub fn updated(zoo_cfg: &str, template: &Template, facts: &Facts<'_>) -> Option<String> {
+pub fn updated(zoo_cfg: &str, keys: &Keys, facts: &Facts<'_>) -> Option<String> {
     KEYS.iter().fold(None, |edited, (key, source)| {
         let file = edited.as_deref().unwrap_or(zoo_cfg);
-        let of_manifest = template.keys.get(*key).cloned();
+        let of_manifest = keys.get(*key).cloned();
         let wanted = match source {
             Source::Manifest => of_manifest,
             // Such a value comes with the member's restart.
             Source::Operator(_) if of_manifest.is_some() => return edited,
-            Source::Operator(choose) => choose(facts, template, value_in(file, key)),
+            Source::Operator(choose) => choose(facts, keys, value_in(file, key)),
             Source::Either(choose) => of_manifest.or_else(|| choose(facts)),
         };
         with_key(file, key, wanted.as_deref()).or(edited)
@@ -43,12 +45,12 @@ pub fn updated(zoo_cfg: &str, template: &Template, facts: &Facts<'_>) -> Option<
 }
 
 /// True if an edit of the manifest alone calls for a change of this file, and for no restart.
-pub fn is_behind_manifest(zoo_cfg: &str, template: &Template) -> bool {
-    of_manifest().any(|key| value_in(zoo_cfg, key) != template.keys.get(key).map(String::as_str))
+pub fn is_behind_manifest(zoo_cfg: &str, keys: &Keys) -> bool {
+    of_manifest().any(|key| value_in(zoo_cfg, key) != keys.get(key).map(String::as_str))
 }
 
 /// The keys whose edit must restart a member. Only these count for the hash of its template.
-pub(crate) fn restarting(keys: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+pub(crate) fn restarting(keys: &Keys) -> Keys {
     let mut rest = keys.clone();
     rest.retain(|key, _| of_manifest().all(|live| live != key));
     rest
@@ -59,7 +61,7 @@ enum Source {
     /// The manifest, whose edit restarts nothing.
     Manifest,
     /// The operator, unless the manifest sets it. The function also gets the file's present value.
-    Operator(fn(&Facts<'_>, &Template, Option<&str>) -> Option<String>),
+    Operator(fn(&Facts<'_>, &Keys, Option<&str>) -> Option<String>),
     /// The same, but the manifest's value is written at once, ahead of the restart that it causes.
     Either(fn(&Facts<'_>) -> Option<String>),
 }
@@ -84,14 +86,14 @@ fn session_grace(facts: &Facts<'_>) -> Option<String> {
 }
 
 /// Only ClickHouse can ask for it.
-fn zone(facts: &Facts<'_>, template: &Template, present: Option<&str>) -> Option<String> {
-    let extensions = template.keys.get("clickHouseExtensions");
+fn zone(facts: &Facts<'_>, keys: &Keys, present: Option<&str>) -> Option<String> {
+    let extensions = keys.get("clickHouseExtensions");
     let is_wanted = extensions.is_some_and(|it| it.eq_ignore_ascii_case("true"));
     facts.zone.filter(|_| is_wanted).or(present).map(Into::into)
 }
 
 /// A list changes only in a whole ensemble, so that a restart does not rewrite the files of a zone.
-fn near_servers(facts: &Facts<'_>, _: &Template, present: Option<&str>) -> Option<String> {
+fn near_servers(facts: &Facts<'_>, _: &Keys, present: Option<&str>) -> Option<String> {
     let kept = present.filter(|_| !facts.is_whole);
     kept.or(facts.near_servers).map(Into::into)
 }

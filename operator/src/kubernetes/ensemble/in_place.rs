@@ -105,7 +105,7 @@ pub(crate) async fn update_live_keys(
             sites: sites.as_deref(),
             is_whole,
         };
-        live::updated(file, wanted, &facts)
+        live::updated(file, &wanted.keys, &facts)
     })
     .await
 }

@@ -258,12 +258,7 @@ fn load(
             outstanding: Default::default(),
             write_queue: Default::default(),
         },
-        sites: Sites {
-            admitted: Default::default(),
-            visits: Mutex::default(),
-            home: Mutex::new(crate::sites::Home::new(started)),
-            leaving: Default::default(),
-        },
+        sites: Sites::new(started),
         turns: Default::default(),
         addresses: Addresses::new(resolver),
         metrics: metrics(started, start.effort),

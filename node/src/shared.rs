@@ -119,6 +119,17 @@ pub(crate) struct Sites {
     pub(crate) leaving: Notify,
 }
 
+impl Sites {
+    pub(crate) fn new(started: Instant) -> Self {
+        Self {
+            admitted: Default::default(),
+            visits: Mutex::default(),
+            home: Mutex::new(Home::new(started)),
+            leaving: Notify::new(),
+        }
+    }
+}
+
 /// Keeps work that takes long from running side by side, and so from taking all cores.
 #[derive(Default)]
 pub struct Turns {

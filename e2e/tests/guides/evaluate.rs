@@ -104,7 +104,8 @@ fn footprint(source: &Ensemble) -> Result<Vec<String>> {
     Ok(all)
 }
 
-/// The writers wait meanwhile. A server that missed many writes would get a snapshot, and be healed.
+/// The writers wait meanwhile. A server that missed many writes would get a snapshot, and be
+/// healed.
 fn restart_with_flipped_bit(source: &mut Ensemble, writers: &Writers, path: &str) -> Result<()> {
     writers.hush(true);
     source.server(1).kill()?;

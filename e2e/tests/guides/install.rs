@@ -295,7 +295,8 @@ fn a_published_release_names_its_images_and_stays_whole() -> Result<()> {
     terminal.passed()
 }
 
-/// Nothing is overwritten, and a registry without a third level takes the chart, as Docker Hub must.
+/// Nothing is overwritten, and a registry without a third level takes the chart, as Docker Hub
+/// must.
 fn check_further_publications(terminal: &mut Terminal, login: &str) -> Result<()> {
     for (arguments, words) in [
         ("HOST/team release", "is published already"),

@@ -1,5 +1,5 @@
-//! Follows `docs/guide/tutorial.md`. The new release is the same image by its digest. The registry has
-//! no TLS, and the README's ensemble runs already.
+//! Follows `docs/guide/tutorial.md`. The new release is the same image by its digest. The registry
+//! has no TLS, and the README's ensemble runs already.
 
 use anyhow::{Result, ensure};
 use e2e::{needs, tools};

@@ -257,7 +257,8 @@ fn git(repository: &Path, arguments: &[&str]) -> Result<()> {
     run(git.args(arguments).current_dir(repository), "").map(drop)
 }
 
-/// Flux speaks only Git's smart protocol. The file `.keep` keeps the folder when it has no manifest.
+/// Flux speaks only Git's smart protocol. The file `.keep` keeps the folder when it has no
+/// manifest.
 const SET_UP: &str = r#"
 git init --initial-branch=main zookeeper
 cp -r "$1/../charts" zookeeper

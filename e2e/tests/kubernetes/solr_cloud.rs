@@ -1,5 +1,6 @@
-//! Solr's real operator and chart, with Solr's real server in the pods, and our operator in the place
-//! of pravega's. That one is not run: its StatefulSet is made by the test, with Apache's server.
+//! Solr's real operator and chart, with Solr's real server in the pods, and our operator in the
+//! place of pravega's. That one is not run: its StatefulSet is made by the test, with Apache's
+//! server.
 
 use std::process::Command;
 use std::time::Duration;

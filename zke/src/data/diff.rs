@@ -1,5 +1,5 @@
-//! `diff`: compares two trees that hold still. It compares data, ACLs, kinds and owners, but no versions or times,
-//! which differ in every copy.
+//! `diff`: compares two trees that hold still. It compares data, ACLs, kinds and owners, but no
+//! versions or times, which differ in every copy.
 
 use std::path::PathBuf;
 

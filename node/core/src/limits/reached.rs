@@ -3,13 +3,16 @@
 /// A limit that clients can reach. Each time is counted and logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Limit {
-    /// [`ACL_ENTRIES`](super::ACL_ENTRIES), [`ACL_ADDED_BYTES`](super::ACL_ADDED_BYTES) or [`ACL_CHECKED_ENTRIES`](super::ACL_CHECKED_ENTRIES): the request fails.
+    /// [`ACL_ENTRIES`](super::ACL_ENTRIES), [`ACL_ADDED_BYTES`](super::ACL_ADDED_BYTES) or
+    /// [`ACL_CHECKED_ENTRIES`](super::ACL_CHECKED_ENTRIES): the request fails.
     Acl,
-    /// [`IDENTITIES`](super::IDENTITIES) or [`CREDENTIAL_BYTES`](super::CREDENTIAL_BYTES): authentication fails.
+    /// [`IDENTITIES`](super::IDENTITIES) or [`CREDENTIAL_BYTES`](super::CREDENTIAL_BYTES):
+    /// authentication fails.
     Identities,
     /// [`LEADERS_PER_REQUEST`](super::LEADERS_PER_REQUEST): the connection closes.
     LostLeaders,
-    /// [`answer_bytes`](super::answer_bytes): the list of children fails, or the remaining reads of a `multiRead` do.
+    /// [`answer_bytes`](super::answer_bytes): the list of children fails, or the remaining reads of
+    /// a `multiRead` do.
     Answer,
     /// `maxClientCnxns`, `maxCnxns`, or the system's limit of open files: a connection is closed,
     /// at once or soon.
@@ -18,21 +21,26 @@ pub enum Limit {
     Memory,
     /// `quorum.allowFrom`: a connection to the quorum port or the election port is closed.
     UnknownServer,
-    /// `jute.maxbuffer` or [`CONNECT_REQUEST_BYTES`](super::CONNECT_REQUEST_BYTES): the connection closes.
+    /// `jute.maxbuffer` or [`CONNECT_REQUEST_BYTES`](super::CONNECT_REQUEST_BYTES): the connection
+    /// closes.
     Request,
     /// [`OUTBOX_CLOSE_BYTES`](super::OUTBOX_CLOSE_BYTES): the connection closes.
     Unread,
-    /// `watchEventLimit` or [`BACKLOG`](super::BACKLOG): connections that would get more events are closed.
+    /// `watchEventLimit` or [`BACKLOG`](super::BACKLOG): connections that would get more events are
+    /// closed.
     Events,
     /// `ephemeralLimitInKb`: the request fails.
     Ephemerals,
     /// [`multi_operations`](super::multi_operations): the request fails.
     Multi,
-    /// [`OUTSTANDING_BYTES`](super::OUTSTANDING_BYTES) or [`FORWARDED_BYTES`](super::FORWARDED_BYTES): the connection waits.
+    /// [`OUTSTANDING_BYTES`](super::OUTSTANDING_BYTES) or
+    /// [`FORWARDED_BYTES`](super::FORWARDED_BYTES): the connection waits.
     Writes,
-    /// The `ssl.…` keys, or [`TLS_HANDSHAKE_BYTES`](super::TLS_HANDSHAKE_BYTES): the connection closes.
+    /// The `ssl.…` keys, or [`TLS_HANDSHAKE_BYTES`](super::TLS_HANDSHAKE_BYTES): the connection
+    /// closes.
     Tls,
-    /// The JAAS file, `enforce.auth.…`, or [`SASL_TOKEN_BYTES`](super::SASL_TOKEN_BYTES): the connection closes.
+    /// The JAAS file, `enforce.auth.…`, or [`SASL_TOKEN_BYTES`](super::SASL_TOKEN_BYTES): the
+    /// connection closes.
     Authentication,
     /// A hard quota: the request fails.
     Quota,

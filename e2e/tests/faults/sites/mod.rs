@@ -4,6 +4,7 @@ mod flood;
 mod impostors;
 mod link;
 mod pair;
+mod upgrade;
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -55,15 +56,7 @@ fn a_site_loses_no_write_and_no_session_to_changes_at_home() -> Result<()> {
             let gap = writers.acknowledged().longest_gap(begin, Instant::now());
             say(format!("{what}: the site's writes paused for {gap:.1?}"));
         }
-        let home = pair.home.at_rest()?;
-        let (_, logs) = stop_and_check(writers, &home)?;
-        ensure!(logs.iter().all(|it| it.expired == 0), "a session has ended");
-        for member in pair.site.at_rest()? {
-            let mut found = differences(&tree(home[0])?, &tree(member)?);
-            // Each member of a site lists its own servers there.
-            found.retain(|it| !it.starts_with("/zookeeper/config:"));
-            ensure!(found.is_empty(), "{found:#?}");
-        }
+        ensure_nothing_is_lost(pair, writers)?;
         let site = &pair.site.operator;
         for id in site.pids()?.keys() {
             let log = std::fs::read_to_string(site.dir().join(format!("member-{id}/node.log")))?;
@@ -71,6 +64,20 @@ fn a_site_loses_no_write_and_no_session_to_changes_at_home() -> Result<()> {
         }
         Ok(())
     })
+}
+
+/// Both sides have every acknowledged write, and no session has ended.
+fn ensure_nothing_is_lost(pair: &mut Pair, writers: Writers) -> Result<()> {
+    let home = pair.home.at_rest()?;
+    let (_, logs) = stop_and_check(writers, &home)?;
+    ensure!(logs.iter().all(|it| it.expired == 0), "a session has ended");
+    for member in pair.site.at_rest()? {
+        let mut found = differences(&tree(home[0])?, &tree(member)?);
+        // Each member of a site lists its own servers there.
+        found.retain(|it| !it.starts_with("/zookeeper/config:"));
+        ensure!(found.is_empty(), "{found:#?}");
+    }
+    Ok(())
 }
 
 /// The change waits for one copy of the Secret.

@@ -6,6 +6,7 @@
 
 use std::fs;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use e2e::faults::lab::in_lab;
 use e2e::operator::Operator;
 use e2e::relay::{Relay, Way};
 use e2e::servers::{MAX_WAIT, wait_for};
-use e2e::tools;
+use e2e::{releases, tools};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -37,8 +38,41 @@ pub(super) struct Side {
     generation: u64,
 }
 
+/// The programs that run a side.
+pub(super) struct Release {
+    operator: PathBuf,
+    node: PathBuf,
+}
+
+impl Release {
+    pub(super) fn this() -> Result<Self> {
+        Ok(Self {
+            operator: tools::operator()?.into(),
+            node: tools::node()?.into(),
+        })
+    }
+
+    pub(super) fn earlier(commit: &str) -> Result<Self> {
+        let programs = releases::programs(commit)?;
+        Ok(Self {
+            operator: programs.join("zookeeper-operator"),
+            node: programs.join("zookeeper-node"),
+        })
+    }
+}
+
 /// Plays a story in a network of its own. The site begins with this spec, beside its Secret.
 pub(super) fn with_pair(
+    name: &str,
+    site: Value,
+    story: impl FnOnce(&mut Pair) -> Result<()> + Send,
+) -> Result<()> {
+    with_pair_of(&Release::this()?, name, site, story)
+}
+
+/// The same for a pair that begins with this release.
+pub(super) fn with_pair_of(
+    release: &Release,
     name: &str,
     site: Value,
     story: impl FnOnce(&mut Pair) -> Result<()> + Send,
@@ -46,17 +80,15 @@ pub(super) fn with_pair(
     let _alone = crate::alone(name);
     REGIONS.parse::<Conditions>()?.provide()?;
     // There is no network in a lab, so everything is built first.
-    let programs = (tools::operator()?, tools::node()?, tools::zke()?);
+    tools::zke()?;
     let medium = Medium::Memory {
         mib: 1,
         memory_mib: 1,
     };
     in_lab(0, medium, |_| {
         let mut pair = Pair::prepare(site)?;
-        for side in [&mut pair.home, &mut pair.site] {
-            let options = ["--http".to_owned(), side.http.to_string()];
-            side.operator.run(programs.0, programs.1, &options)?;
-        }
+        pair.home.run(release)?;
+        pair.site.run(release)?;
         pair.site.wait_reason("SiteNeedsSecret")?;
         pair.home.at_rest()?;
         pair.carry_secret()?;
@@ -148,6 +180,23 @@ impl Side {
             name,
             spec,
             generation: 1,
+        })
+    }
+
+    fn run(&mut self, release: &Release) -> Result<()> {
+        let options = ["--http".to_owned(), self.http.to_string()];
+        self.operator
+            .run(&release.operator, &release.node, &options)
+    }
+
+    /// Stops the operator with its members, and lets this release go on with their folder.
+    pub(super) fn replace(&mut self, release: &Release) -> Result<()> {
+        self.operator.stop()?;
+        self.run(release)?;
+        // A start counts as an edit.
+        self.generation += 1;
+        self.wait("the start", |it| {
+            it["observedGeneration"] == self.generation
         })
     }
 

@@ -1,4 +1,4 @@
-//! An ensemble of 0.4.0 with TLS, a backup and observers is upgraded to the end, and goes back.
+//! An ensemble of 0.5.0 with TLS, a backup and observers is upgraded to the end, and goes back.
 //! Then this release restores the backup that both have written, and continues it.
 
 use std::path::Path;
@@ -22,8 +22,8 @@ use crate::Stage;
 use crate::backup::{self, apply_keys, service, wait_backed_up};
 use crate::tls::tls;
 
-const RELEASE: &str = "f1404fa1";
-/// Enough for observer masters, which the earlier operator does not know.
+const RELEASE: &str = releases::LAST;
+/// Enough for observer masters.
 const OBSERVERS: u32 = 8;
 
 #[test]

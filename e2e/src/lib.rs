@@ -7,6 +7,7 @@
 
 pub mod ack;
 pub mod applications;
+pub mod bed;
 pub mod check;
 pub mod client;
 pub mod conditions;

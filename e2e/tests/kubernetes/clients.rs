@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use e2e::applications::{Application, Running};
-use e2e::kube::bed::table::{Row, Table};
+use e2e::bed::table::{Row, Table};
 use e2e::kube::bed::{Bed, Group, Plan};
 use e2e::kube::cluster::{Capability, Image};
 use e2e::kube::dns::SlowDns;

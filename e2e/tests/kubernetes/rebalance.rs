@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use e2e::kube::bed::table::Table;
+use e2e::bed::table::Table;
 use e2e::kube::bed::{Bed, Group, Plan};
 use e2e::kube::cluster::{CONTROL, Capability, Image, in_network};
 use e2e::kube::ensemble::{Ensemble, Wanted};

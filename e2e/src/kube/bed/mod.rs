@@ -4,22 +4,20 @@
 //! The bed only measures. Each test decides which figures are good enough. Times come from the wall
 //! clock, so the clocks of the cluster and of this machine must agree.
 
-mod events;
 mod output;
-pub mod table;
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
+use crate::bed::events::{Log, unix_ms};
+use crate::bed::table::{Row, Table};
 use crate::client::{Client, Request};
-use crate::kube::bed::events::Log;
 use crate::kube::bed::output::Output;
-use crate::kube::bed::table::{Row, Table};
 use crate::kube::cluster::Image;
 use crate::kube::ensemble::{CLIENT_PORT, Ensemble};
 use crate::kube::forward::Forward;
@@ -253,11 +251,6 @@ impl Program {
         }
         Ok(manifest)
     }
-}
-
-fn unix_ms(time: SystemTime) -> u64 {
-    let elapsed = time.duration_since(UNIX_EPOCH);
-    elapsed.expect("the clock is past 1970").as_millis() as u64
 }
 
 const LIBRARIES: [&str; 5] = ["kazoo", "java", "curator", "go", "c"];

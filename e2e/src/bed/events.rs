@@ -2,15 +2,15 @@
 //! events.
 
 use std::ops::Range;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::kube::bed::table::Figures;
+use super::table::Figures;
 
 /// The events of each client, with their Unix time in milliseconds.
 #[derive(Debug)]
-pub(super) struct Log(Vec<Vec<(u64, Event)>>);
+pub(crate) struct Log(Vec<Vec<(u64, Event)>>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Event {
@@ -23,7 +23,7 @@ enum Event {
 
 impl Log {
     /// Reads the events among `lines`. The other lines come from the library.
-    pub(super) fn parse<'a>(clients: usize, lines: impl Iterator<Item = &'a str>) -> Result<Self> {
+    pub(crate) fn parse<'a>(clients: usize, lines: impl Iterator<Item = &'a str>) -> Result<Self> {
         let mut log = vec![Vec::new(); clients];
         for line in lines.filter_map(|line| line.strip_prefix("bed ")) {
             let (time, client, event) = event(line).with_context(|| format!("in {line:?}"))?;
@@ -40,16 +40,22 @@ impl Log {
     }
 
     /// True if every client has got something done at `time` or later.
-    pub(super) fn reaches(&self, time: u64) -> bool {
+    pub(crate) fn reaches(&self, time: u64) -> bool {
         self.0.iter().all(|events| last_success(events) >= time)
     }
 
     /// The figures of an interval. A client that has got nothing done since its end has waited
     /// until `now`.
-    pub(super) fn judge(&self, interval: &Range<u64>, now: u64) -> Figures {
+    pub(crate) fn judge(&self, interval: &Range<u64>, now: u64) -> Figures {
         let judge = |events: &Vec<_>| judge(events, interval, now);
         self.0.iter().map(judge).sum()
     }
+}
+
+/// A time as the programs print it.
+pub(crate) fn unix_ms(time: SystemTime) -> u64 {
+    let elapsed = time.duration_since(UNIX_EPOCH);
+    elapsed.expect("the clock is past 1970").as_millis() as u64
 }
 
 fn event(line: &str) -> Result<(u64, usize, Event)> {

@@ -40,6 +40,7 @@ class Part:
     background: bool = False
     may_ignore: bool = False
     builds_release: bool = False
+    unbroken: bool = False
     shard_of: str = ""
 
     def settings(self) -> dict[str, str]:
@@ -113,7 +114,7 @@ class Table:
                 raise UsageError(f".ci/parts.toml: in the part {name}, this is missing or unknown: {error}") from error
             if unknown := set(part.needs) - set(table["needs"]):
                 raise UsageError(f".ci/parts.toml: the part {name} has unknown needs: {', '.join(unknown)}")
-            if part.minutes > MINUTES_MAX and not part.builds_release:
+            if part.minutes > MINUTES_MAX and not (part.builds_release or part.unbroken):
                 raise UsageError(f".ci/parts.toml: the part {name} takes over {MINUTES_MAX} minutes; split it")
         return Table(parts, table["needs"])
 

@@ -1,6 +1,7 @@
 //! Judges whether what a process uses levels off in a long run.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use anyhow::{Context, Result, ensure};
 
@@ -21,7 +22,7 @@ pub struct Resource {
 /// The first third is its warm-up. A sample has an amount of each resource.
 pub fn ensure_level<const N: usize>(
     resources: &[Resource; N],
-    samples: &BTreeMap<&str, Vec<[u64; N]>>,
+    samples: &BTreeMap<impl Display, Vec<[u64; N]>>,
 ) -> Result<()> {
     let mut growing = Vec::new();
     for (process, samples) in samples {

@@ -5,41 +5,44 @@
 //! restarted or killed. In the second, one follower is killed again and again while an observer
 //! comes and goes, and all other processes must stay and level off.
 
-mod site;
+mod clients;
+mod ensembles;
+mod launch;
+mod stock;
 mod usage;
 mod visitors;
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use e2e::bed::Bed;
 use e2e::conditions::Conditions;
 use e2e::faults::disk::Medium;
 use e2e::faults::lab::in_lab;
-use e2e::report::{millis, say};
-use e2e::servers::MAX_WAIT;
-use e2e::writers::{Writers, stop_and_check};
+use e2e::report::say;
 use e2e::zke::Zke;
 use e2e::{check, needs, tools};
 use serde_json::Value;
 
 use crate::backup::trees::{ensure_same, exported, of_applications};
-use site::{Event, Site};
+use clients::Clients;
+use ensembles::{Ensembles, Event};
 use usage::Usage;
-use visitors::Visitors;
 
-const CONDITIONS: &str = "zones,memory-mib=128";
 /// That is 200,000 in 25 minutes.
 const LEAST_SESSIONS_PER_MINUTE: u64 = 8000;
 const BETWEEN_EVENTS: Duration = Duration::from_secs(10);
 
-const FIRST_ACT: [Event; 9] = [
+const FIRST_ACT: [Event; 11] = [
     Event::KillLeader,
     Event::Observers(2),
     Event::Restart,
     Event::KillShipper,
+    Event::KillAtSite,
     Event::Voters(5),
     Event::KillLeader,
+    Event::RestartSite,
     Event::Voters(3),
     // A new observer gets the lowest free id, and the highest ones leave. So the one that is left
     // here outlasts the second act.
@@ -47,74 +50,114 @@ const FIRST_ACT: [Event; 9] = [
     Event::Observers(1),
 ];
 
-/// `ZK_E2E_SECONDS` sets its length. Logs and backup take some minutes to reach their full size.
-#[test]
-fn nothing_is_lost_and_nothing_leaks() -> Result<()> {
-    needs::long()?;
-    let _alone = crate::alone("the soak test");
-    let seconds = std::env::var("ZK_E2E_SECONDS").map_or(Ok(1500), |text| text.parse());
-    let time = Duration::from_secs(seconds.context("ZK_E2E_SECONDS must be a number")?);
-    let conditions: Conditions = CONDITIONS.parse()?;
-    // The lab has no network, so all is fetched and built beforehand.
-    conditions.provide()?;
-    tools::node().and(tools::operator()).and(tools::zke())?;
-    in_lab(0, Medium::Folder, |_| soak(conditions, time))
+#[derive(Clone, Copy)]
+struct Size {
+    nodes: u32,
+    conditions: &'static str,
+    /// Multiplies the time between snapshots, and the time that the backup keeps.
+    cycles: u32,
+    /// `ZK_E2E_SECONDS` replaces it. Logs and backup take some cycles to reach their full size.
+    seconds: u64,
 }
 
-fn soak(conditions: Conditions, time: Duration) -> Result<()> {
-    let mut site = Site::start(conditions)?;
-    let members = site.at_rest()?.serving();
-    // The writers remember every write, so they go slowly.
-    let writers = Writers::start_paced(&members, 2, Duration::from_millis(100))?;
-    let visitors = Visitors::start(&members)?;
-    let begun = Instant::now();
-    let play = |site: &mut Site, event| -> Result<()> {
-        let members = site.undergo(event)?.serving();
-        writers.set_addresses(&members);
-        visitors.set_addresses(&members);
-        writers.wait_progress(10, MAX_WAIT)?;
-        std::thread::sleep(BETWEEN_EVENTS);
-        let (seconds, sessions) = (begun.elapsed().as_secs(), visitors.sessions()?);
-        say(format!("{seconds} s, {sessions} sessions: {event:?}"));
-        Ok(())
-    };
+/// A small tree leaves a leak no place to hide.
+#[test]
+fn nothing_is_lost_and_nothing_leaks() -> Result<()> {
+    soak(Size {
+        nodes: 1000,
+        conditions: "zones,memory-mib=128",
+        cycles: 1,
+        seconds: 25 * 60,
+    })
+}
 
-    while begun.elapsed() < time / 4 {
-        FIRST_ACT.iter().try_for_each(|it| play(&mut site, *it))?;
-    }
-    let victim = site.member_that_is("follower")?;
-    let lasting = site.processes_without(victim)?;
-    let mut samples: BTreeMap<&str, Vec<Usage>> = BTreeMap::new();
-    let second_act = [
+#[test]
+fn nor_with_a_million_nodes_in_two_hours() -> Result<()> {
+    soak(Size {
+        nodes: 1_000_000,
+        conditions: "zones,memory-mib=768",
+        cycles: 8,
+        seconds: 120 * 60,
+    })
+}
+
+fn soak(size: Size) -> Result<()> {
+    needs::long()?;
+    let _alone = crate::alone("the soak test");
+    let seconds = std::env::var("ZK_E2E_SECONDS").map_or(Ok(size.seconds), |text| text.parse());
+    let time = Duration::from_secs(seconds.context("ZK_E2E_SECONDS must be a number")?);
+    // The lab has no network, so all is fetched and built beforehand.
+    size.conditions.parse::<Conditions>()?.provide()?;
+    tools::node().and(tools::operator()).and(tools::zke())?;
+    Bed::provide()?;
+    in_lab(0, Medium::Folder, |_| {
+        let mut ensembles = Ensembles::start(size)?;
+        let clients = Clients::start(&mut ensembles, size.nodes)?;
+        while clients.begun.elapsed() < time / 4 {
+            for event in FIRST_ACT {
+                play(&mut ensembles, &clients, event)?;
+            }
+        }
+        let samples = second_act(&mut ensembles, &clients, time)?;
+        let sessions = clients.visitors.sessions()?;
+        // A leak is reported after a loss, but its figures are always printed.
+        let level = e2e::level::ensure_level(&usage::RESOURCES, &samples);
+        stop_and_check(&mut ensembles, clients).and(level)?;
+        let least = time.as_secs() * LEAST_SESSIONS_PER_MINUTE / 60;
+        ensure!(sessions >= least, "only {sessions} sessions, not {least}");
+        ensembles.passed()
+    })
+}
+
+fn play(ensembles: &mut Ensembles, clients: &Clients, event: Event) -> Result<()> {
+    ensembles.undergo(event)?;
+    let went_on = clients.go_on_with(&ensembles.serving()?.concat());
+    went_on.with_context(|| format!("after {event:?}"))?;
+    std::thread::sleep(BETWEEN_EVENTS);
+    let seconds = clients.begun.elapsed().as_secs();
+    let sessions = clients.visitors.sessions()?;
+    say(format!("{seconds} s, {sessions} sessions: {event:?}"));
+    Ok(())
+}
+
+/// Returns what each lasting process has used after each event.
+fn second_act(
+    ensembles: &mut Ensembles,
+    clients: &Clients,
+    end: Duration,
+) -> Result<BTreeMap<String, Vec<Usage>>> {
+    let victim = ensembles.home.member_that_is("follower")?;
+    let lasting = ensembles.processes_without(victim)?;
+    let mut samples: BTreeMap<String, Vec<Usage>> = BTreeMap::new();
+    let round = [
         Event::Kill(victim),
         Event::Observers(2),
         Event::Observers(1),
     ];
-    for event in second_act.into_iter().cycle() {
-        play(&mut site, event)?;
+    for event in round.into_iter().cycle() {
+        play(ensembles, clients, event)?;
         for process in &lasting {
-            samples
-                .entry(&process.name)
-                .or_default()
-                .push(process.usage()?);
+            let own = samples.entry(process.name.clone()).or_default();
+            own.push(process.usage()?);
         }
-        if begun.elapsed() >= time {
+        if clients.begun.elapsed() >= end {
             break;
         }
     }
+    Ok(samples)
+}
 
-    let (sessions, members) = (visitors.sessions()?, site.at_rest()?.serving());
-    let pause = writers.acknowledged().longest_gap(begun, Instant::now());
-    say(format!("the longest pause of writes: {}", millis(pause)));
-    visitors.stop_and_check(&members)?;
-    stop_and_check(writers, &members)?;
-    let served = of_applications(check::tree(members[0])?);
-    site.stop()?;
-    check_backup(&site.backup(), &served)?;
-    e2e::level::ensure_level(&usage::RESOURCES, &samples)?;
-    let least = time.as_secs() * LEAST_SESSIONS_PER_MINUTE / 60;
-    ensure!(sessions >= least, "only {sessions} sessions, not {least}");
-    site.passed()
+/// Home, the site and the backup have the same tree, with every acknowledged write.
+fn stop_and_check(ensembles: &mut Ensembles, clients: Clients) -> Result<()> {
+    let [home, site] = ensembles.serving()?;
+    clients.stop_and_check(&home)?;
+    let served = of_applications(check::tree(home[0])?);
+    for member in site {
+        let own = of_applications(check::tree(member)?);
+        ensure_same(&served, &own).with_context(|| format!("at the site's {member}"))?;
+    }
+    ensembles.stop()?;
+    check_backup(&ensembles.backup(), &served)
 }
 
 /// The backup must be one history without a gap, which ends with the served tree.

@@ -17,6 +17,7 @@ use crate::roaming::{RETRY, Roaming};
 use fastrand::Rng;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+const PING_EVERY: Duration = Duration::from_secs(1);
 const BATCH: u64 = 8;
 const LIVE_NODES: usize = 200;
 /// Pause between batches. The load should be steady, but not fill the disk.
@@ -133,6 +134,7 @@ struct Writer<'a> {
     random: Rng,
     log: Log,
     roaming: Roaming,
+    pinged: Instant,
     number: u64,
     batch: u64,
     live: Vec<String>,
@@ -150,6 +152,7 @@ impl<'a> Writer<'a> {
                 ..Log::default()
             },
             roaming: Roaming::new(writer, SESSION_TIMEOUT),
+            pinged: Instant::now(),
             number: 0,
             batch: 0,
             live: Vec::new(),
@@ -163,7 +166,7 @@ impl<'a> Writer<'a> {
                 std::thread::sleep(RETRY);
                 continue;
             };
-            while !self.stopped() && (self.hushed() || self.write_batch(&mut client).is_ok()) {
+            while !self.stopped() && self.step(&mut client).is_ok() {
                 std::thread::sleep(self.shared.pace);
             }
             self.roaming.keep(&client);
@@ -173,6 +176,18 @@ impl<'a> Writer<'a> {
             }
         }
         Ok(self.log)
+    }
+
+    fn step(&mut self, client: &mut Client) -> std::io::Result<()> {
+        if !self.hushed() {
+            return self.write_batch(client);
+        }
+        // On a busy machine, a pause can outlast the session's timeout.
+        if self.pinged.elapsed() >= PING_EVERY {
+            self.pinged = Instant::now();
+            client.ping()?;
+        }
+        Ok(())
     }
 
     fn stopped(&self) -> bool {

@@ -292,6 +292,7 @@ fn a_published_release_names_its_images_and_stays_whole() -> Result<()> {
         "for name in node operator zke; do {inspect} docker://HOST/team/zookeeper-$name:VERSION; done"
     ))?;
     check_further_publications(&mut terminal, &login)?;
+    check_rival_publication(&mut terminal, &login)?;
     terminal.passed()
 }
 
@@ -316,6 +317,23 @@ fn check_further_publications(terminal: &mut Terminal, login: &str) -> Result<()
         format!("helm template --plain-http oci://HOST/team/zookeeper-operator {version}");
     let image = format!("/team/zookeeper-operator:{VERSION}\"");
     shows(&terminal.shell(&template)?, &[&image])
+}
+
+/// Somebody else publishes an image during the hour that a release takes. A stand-in for
+/// `.ci/release` does that, and then takes the finished folder.
+fn check_rival_publication(terminal: &mut Terminal, login: &str) -> Result<()> {
+    terminal.shell(
+        r#"mkdir clone; cp -r "$REPOSITORY"/{.ci,Cargo.toml} clone
+cat > clone/.ci/release <<'END'
+#!/bin/sh -e
+skopeo --insecure-policy copy --all --quiet --dest-tls-verify=false \
+    oci-archive:release/zookeeper-zke-VERSION.oci.tar docker://HOST/late/zookeeper-node:VERSION
+cp -r release "$1"
+END"#,
+    )?;
+    let publish = "clone/.ci/publish --insecure-registry HOST/late late";
+    let said = terminal.shell(&format!("{login} {publish} || echo code $?"))?;
+    shows(&said, &["is another build", "code 1"])
 }
 
 /// Fetches programs of `.ci/packages`, and puts them on the terminal's `PATH`.

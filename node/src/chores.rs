@@ -91,29 +91,22 @@ fn watch_the_clock(shared: &Arc<Shared>) {
     });
 }
 
-/// Follows the keys that the operator learns only after a pod has started. They stay while the file
-/// cannot be read, or one of them is wrong.
+/// Follows the keys that the operator learns only after a pod has started.
 async fn follow_keys(zoo_cfg: PathBuf, report: Report) {
-    let (mut last, mut warned) = (config::Live::default(), None);
+    let (mut last, mut warned) = (config::Live::default(), Vec::new());
     loop {
-        let path = zoo_cfg.clone();
-        let read = tokio::task::spawn_blocking(move || config::Live::read(&path)).await;
+        let (path, mut live) = (zoo_cfg.clone(), last.clone());
+        let follow = move || live.follow(&path).map(|problems| (live, problems));
         // The thread for the log level reports a file that cannot be read.
-        let problem = match &read {
-            Ok(Err(wrong @ config::ConfigError::Problems(_))) => Some(wrong.to_string()),
-            _ => None,
-        };
-        if let Some(problem) = problem.as_ref().filter(|_| problem != warned) {
-            tracing::warn!(
-                "{problem}. Until that is fixed, this server keeps the zone, the sites and the other keys that it follows while it runs"
-            );
-        }
-        warned = problem;
-        if let Ok(Ok(live)) = read
-            && live != last
-        {
-            last.clone_from(&live);
-            report.send(Message::Configured(live));
+        if let Ok(Ok((live, problems))) = tokio::task::spawn_blocking(follow).await {
+            for problem in problems.iter().filter(|it| !warned.contains(*it)) {
+                tracing::warn!("{problem}. Until that is fixed, the key keeps its present value");
+            }
+            warned = problems;
+            if live != last {
+                last.clone_from(&live);
+                report.send(Message::Configured(live));
+            }
         }
         tokio::time::sleep(READ_KEYS_EVERY).await;
     }

@@ -14,15 +14,15 @@ use node_core::member::ClientPolicy;
 use node_core::member::ProposalOptions;
 use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
-use zoo::keys::{self, LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 use zoo::network::Origins;
-use zoo::site::{Admission, SITES, SITES_PORT};
 
 use self::tls::{Accepts, Tls};
 use crate::storage::StorageError;
 use crate::storage::snapshot::Compression;
 use crate::storage::txn_log::LogOptions;
 pub use access::{Access, Sasl};
+pub use live::Live;
+pub(crate) use live::log_level;
 pub use passwords::Passwords;
 pub use servers::ServerSpec;
 pub use zoo::server_list::{HostPort, Role};
@@ -33,6 +33,7 @@ mod encoding;
 mod ensemble;
 pub mod home;
 pub mod image;
+mod live;
 mod members;
 mod passwords;
 pub mod properties;
@@ -444,65 +445,6 @@ impl Membership {
     #[must_use]
     pub fn server(&self, id: ServerId) -> Option<&ServerSpec> {
         self.servers.iter().find(|server| server.id == id)
-    }
-}
-
-/// Reads only `logLevel` from a `zoo.cfg`; `None` if that does not set it.
-pub(crate) fn log_level(path: &Path) -> Result<Option<tracing::Level>, ConfigError> {
-    let entries = values::read_file(path)?;
-    Ok(live_value(path, &entries, LOG_LEVEL)?.and_then(|it| it.parse().ok()))
-}
-
-/// The value of a key that a running server follows; `None` if the file does not set it.
-fn live_value<'a>(
-    path: &Path,
-    entries: &'a [properties::Entry],
-    name: &str,
-) -> Result<Option<&'a str>, ConfigError> {
-    let entry = entries.iter().rfind(|it| dynamic::bare_key(it) == name);
-    let Some(entry) = entry.filter(|it| !it.value.is_empty()) else {
-        return Ok(None);
-    };
-    let key = keys::find(name).expect("the key is in the table");
-    let Some(complaint) = key.complaint(&entry.value) else {
-        return Ok(Some(&entry.value));
-    };
-    let problem = Problem::at(path, Some(entry.line), format!("{name} {complaint}"));
-    Err(ConfigError::Problems(vec![problem]))
-}
-
-/// The keys that a running server follows, beside the log level.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Live {
-    pub(crate) zone: Option<String>,
-    pub(crate) session_grace: u32,
-    pub(crate) near_servers: Vec<ServerId>,
-    pub(crate) sites: site::AdmittedSites,
-}
-
-impl Live {
-    /// Reads only these keys from a `zoo.cfg`. A wrong value is an error, and does not count as
-    /// absent: a typo in one entry of `sites` would lock out all sites.
-    pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
-        let entries = values::read_file(path)?;
-        let value = |key| live_value(path, &entries, key);
-        Ok(Self {
-            zone: value(ZONE)?.map(str::to_owned),
-            session_grace: value(SESSION_GRACE)?
-                .and_then(|it| it.parse().ok())
-                .unwrap_or(0),
-            near_servers: value(NEAR_SERVERS)?
-                .and_then(keys::server_ids)
-                .map_or(Vec::new(), |ids| ids.into_iter().map(ServerId).collect()),
-            sites: site::AdmittedSites {
-                port: value(SITES_PORT)?
-                    .and_then(|it| keys::number(it)?.try_into().ok())
-                    .unwrap_or(zoo::site::PORT),
-                sites: value(SITES)?
-                    .and_then(Admission::parse_all)
-                    .unwrap_or_default(),
-            },
-        })
     }
 }
 

@@ -18,9 +18,9 @@ fn a_running_server_tells_the_zone_that_is_added_to_its_file() {
 }
 
 #[test]
-fn a_wrong_key_is_logged_and_the_last_good_ones_stay() {
+fn a_wrong_key_is_logged_and_holds_up_no_other() {
     let server = Program::start(
-        "clickHouseExtensions=true\navailabilityZone=eu-1a\n",
+        "clickHouseExtensions=true\navailabilityZone=eu-1a\nsessionGrace=101\n",
         "info",
     );
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -28,7 +28,9 @@ fn a_wrong_key_is_logged_and_the_last_good_ones_stay() {
     let client = runtime.block_on(Client::connect(&address)).unwrap();
     let zone = || runtime.block_on(client.get("/keeper/availability_zone"));
     wait("the zone", || zone().is_ok());
-    server.configure("clickHouseExtensions=true\nsites=eu/235-254/abc\n");
+    server.configure("clickHouseExtensions=true\nsites=eu/108-127/abc\navailabilityZone=eu-1b\n");
     wait("a warning", || server.logged("zoo.cfg:5: sites") == 1);
-    assert_eq!(zone().unwrap().0, "eu-1a");
+    wait("the new zone", || {
+        zone().is_ok_and(|(name, _)| name == "eu-1b")
+    });
 }

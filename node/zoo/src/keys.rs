@@ -128,7 +128,7 @@ impl Allowed {
                     .to_owned()
             }
             Self::ServerIds => "server ids, separated by commas".to_owned(),
-            Self::Sites => "entries such as eu/235-254/SHA256, separated by commas".to_owned(),
+            Self::Sites => "entries such as eu/108-127/SHA256, separated by commas".to_owned(),
             Self::Text => "text".to_owned(),
         }
     }
@@ -380,7 +380,7 @@ keys! {
     "standby.promoteAt", "", "", Text, Used, "The zxid from which former standbys go on as an ensemble of their own, such as `0x1000000e0`. Apache's server does not know this key.";
     "site.dir", "", "", Text, Used, "The folder with the address of this standby's source, and the keys for it. That makes the standby a site, which lists no other server. Apache's server does not know this key.";
     "sites", "", "", Sites, Used, "The sites that this server lets in, each with its name, its server ids, and the SHA-256 of its certificate. A running server follows this key. Apache's server does not know it.";
-    "sites.port", "2889", "", Number(1, 65535), Used, "The port for sites, at the host of the quorum port. It is open while there are `sites`. Apache's server does not know this key.";
+    "sites.port", "2889", "", Number(1, 65535), Used, "The port for sites, at the host of the quorum port. It is open while there are `sites`. A running server follows this key. Apache's server does not know this key.";
     "dynamicConfigFile", "", "", Text, Used, "The file with the server, group and weight lines. They must not be in zoo.cfg as well.";
     "standaloneEnabled", "true", "", TrueFalse, Used, "If true, a server list with a single voter means a standalone server.";
     "reconfigEnabled", "false", "", TrueFalse, Used, "If true, the membership can be changed while the ensemble runs.";

@@ -38,8 +38,13 @@ class Helix extends Application {
     }
 
     @Override
-    void verify(List<Integer> rounds) {
-        rounds.forEach(round -> expect(true, isServed(round), "table" + round + " is served"));
+    void verify(List<Integer> rounds) throws Exception {
+        for (int round : rounds) {
+            String table = "table" + round;
+            expect(true, admin.getResourceIdealState(CLUSTER, table) != null, table + " is kept");
+            // Helix spreads the leaders of a resource that is served already, and a partition has none while its leader moves.
+            await(() -> isServed(round));
+        }
     }
 
     private boolean isServed(int round) {

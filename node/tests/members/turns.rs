@@ -210,14 +210,18 @@ fn a_server_that_is_always_a_little_behind_ends_sessions() {
 /// The usual number of costly requests that are answered while a client waits for a small write.
 /// Many clients send `costly` again and again.
 fn answered_meanwhile(costly: &Request) -> usize {
-    let ensemble = Ensemble::start_on(2, 1);
+    let mut ensemble = Ensemble::start_on(2, 1);
+    ensemble.stop(1);
+    ensemble.configure(1, "maxClientCnxns=0\n");
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
     let mut modest = ensemble.client(1);
     let mut body = BytesMut::new();
     costly.encode(&mut body);
     let mut clients: Vec<Client> = (0..COSTLY_CLIENTS).map(|_| ensemble.client(1)).collect();
     let (answered, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
     let all_busy = Barrier::new(COSTLY_CLIENTS + 1);
-    let mut counts: Vec<usize> = std::thread::scope(|scope| {
+    let counts = std::thread::scope(|scope| {
         for client in &mut clients {
             scope.spawn(|| {
                 client.send_body(costly.op(), &body).unwrap();
@@ -229,7 +233,7 @@ fn answered_meanwhile(costly: &Request) -> usize {
             });
         }
         all_busy.wait();
-        let counts = (0..9).map(|n| {
+        let counts = (0..21).map(|n| {
             let before = answered.load(Ordering::Relaxed);
             let outcome = modest.create(&format!("/{n}"));
             outcome.map(|_| answered.load(Ordering::Relaxed) - before)
@@ -239,11 +243,19 @@ fn answered_meanwhile(costly: &Request) -> usize {
         counts.unwrap()
     });
     assert!(answered.into_inner() > 0, "the costly requests fail");
+    median(counts)
+}
+
+/// Answers arrive in bursts, so a single count can be far too high or too low.
+fn median(mut counts: Vec<usize>) -> usize {
     counts.sort_unstable();
     counts[counts.len() / 2]
 }
 
-const COSTLY_CLIENTS: usize = 50;
+/// A small write waits for a few turns of the driver, which end by the clock. A fast machine
+/// answers 50 costly writes in that time, so it takes many more clients to tell this wait from one
+/// for all of them.
+const COSTLY_CLIENTS: usize = 200;
 
 #[test]
 fn a_small_write_does_not_wait_for_every_client_with_a_costly_read() {
@@ -285,7 +297,7 @@ fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
     let mut busy: Vec<Client> = (0..BUSY).map(|_| ensemble.client(1)).collect();
     let (answered, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
     let all_busy = Barrier::new(BUSY + 1);
-    let [plain, multi] = std::thread::scope(|scope| {
+    let counts = std::thread::scope(|scope| {
         for client in &mut busy {
             scope.spawn(|| {
                 // The path "/", and no watch.
@@ -300,20 +312,18 @@ fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
         }
         all_busy.wait();
         let (path, watch) = ("/0".into(), false);
-        let read = Request::GetData { path, watch };
-        let mut count = |request: &Request| {
+        let read = Request::MultiRead(vec![Request::GetData { path, watch }]);
+        let count = |_| {
             let before = answered.load(Ordering::Relaxed);
-            let sent = modest.iter_mut().all(|it| it.send(request).is_ok());
+            let sent = modest.iter_mut().all(|it| it.send(&read).is_ok());
             let works = sent && modest.iter_mut().all(|it| it.answer().ok() == Some(0));
             works.then(|| answered.load(Ordering::Relaxed) - before)
         };
-        // A busy machine only adds to a count: it suspends this thread, or makes a cheap request
-        // look slow to the server. So the best round counts. With one request for each turn, every
-        // round has at least `BUSY * MODEST`.
-        let counts = [(read.clone(), 5), (Request::MultiRead(vec![read]), 30)]
-            .map(|(request, rounds)| (0..rounds).map(|_| count(&request)).min().flatten());
+        let counts: Option<_> = (0..31).map(count).collect();
         is_over.store(true, Ordering::Relaxed);
-        counts.map(|count| count.expect("a read has failed"))
+        counts.expect("a read has failed")
     });
-    assert!(multi < 10 * plain.max(BUSY), "{multi} against {plain}");
+    // In a turn, each busy client gets at least one answer.
+    let (answered, one_for_each_turn) = (median(counts), BUSY * MODEST);
+    assert!(answered < one_for_each_turn, "{answered}");
 }

@@ -26,7 +26,8 @@ const PACE: Duration = Duration::from_millis(10);
 /// State shared by all writers of a load.
 #[derive(Debug)]
 struct Shared {
-    addresses: RwLock<Vec<SocketAddr>>,
+    /// The members that each writer may connect to.
+    addresses: RwLock<Vec<Vec<SocketAddr>>>,
     stop: AtomicBool,
     hush: AtomicBool,
     pace: Duration,
@@ -48,10 +49,13 @@ impl Writers {
 
     /// Like [`Writers::start`], with a different pause between the batches of a session.
     pub fn start_paced(addresses: &[SocketAddr], count: usize, pace: Duration) -> Result<Self> {
-        prepare(
-            *addresses.first().context("the ensemble has no members")?,
-            count,
-        )?;
+        Self::start_apart(&vec![addresses.to_vec(); count], pace)
+    }
+
+    /// Starts a session for each list of members, which connects to no others.
+    pub fn start_apart(addresses: &[Vec<SocketAddr>], pace: Duration) -> Result<Self> {
+        let (first, count) = (addresses.iter().flatten().next(), addresses.len());
+        prepare(*first.context("the ensemble has no members")?, count)?;
         let shared = Arc::new(Shared {
             addresses: RwLock::new(addresses.to_vec()),
             stop: AtomicBool::new(false),
@@ -92,6 +96,11 @@ impl Writers {
 
     /// Replaces the members' addresses. Writers use the new ones from their next connection on.
     pub fn set_addresses(&self, addresses: &[SocketAddr]) {
+        self.set_addresses_apart(&vec![addresses.to_vec(); self.threads.len()]);
+    }
+
+    /// Like [`Writers::set_addresses`], with a list for each writer.
+    pub fn set_addresses_apart(&self, addresses: &[Vec<SocketAddr>]) {
         *self
             .shared
             .addresses
@@ -200,7 +209,7 @@ impl<'a> Writer<'a> {
 
     fn connect(&mut self) -> Option<Client> {
         let addresses = self.shared.addresses.read();
-        let addresses = addresses.expect("no holder of this lock panics").clone();
+        let addresses = addresses.expect("no holder of this lock panics")[self.log.writer].clone();
         let returns = self.roaming.session().is_some();
         let connected = self.roaming.connect(&addresses);
         match &connected {

@@ -35,21 +35,24 @@ impl Clients {
             Bed::start("home", &dir, &home, REAL_CLIENTS, Some(&tls))?,
             Bed::start("site", &dir, &site, REAL_CLIENTS, None)?,
         ];
-        let all = [home, site].concat();
+        let sides = [home, site];
         Ok(Self {
             stock,
-            // The writers remember every write, so they go slowly.
-            writers: Writers::start_paced(&all, 2, Duration::from_millis(100))?,
-            visitors: Visitors::start(&all)?,
+            // The writers remember every write, so they go slowly. Each stays on its side: a
+            // session of home is bound to a certificate, and the site asks for none.
+            writers: Writers::start_apart(&sides, Duration::from_millis(100))?,
+            visitors: Visitors::start(&sides.concat())?,
             beds,
             begun: Instant::now(),
         })
     }
 
-    /// Gives the clients these members. Fails unless all go on, and have lost nothing.
-    pub(super) fn go_on_with(&self, members: &[SocketAddr]) -> Result<()> {
-        self.writers.set_addresses(members);
-        self.visitors.set_addresses(members);
+    /// Gives the clients the members of home and of the site. Fails unless all go on, and have
+    /// lost nothing.
+    pub(super) fn go_on_with(&self, sides: &[Vec<SocketAddr>; 2]) -> Result<()> {
+        let members = sides.concat();
+        self.writers.set_addresses_apart(sides);
+        self.visitors.set_addresses(&members);
         self.writers.wait_progress(10, MAX_WAIT)?;
         for bed in &self.beds {
             let table = bed.all_along()?;
@@ -70,6 +73,9 @@ impl Clients {
             bed.finish(home[0])?;
         }
         self.visitors.stop_and_check(home)?;
-        stop_and_check(self.writers, home).map(drop)
+        let (_, logs) = stop_and_check(self.writers, home)?;
+        let expired: usize = logs.iter().map(|log| log.expired).sum();
+        ensure!(expired == 0, "the writers have lost {expired} sessions");
+        Ok(())
     }
 }

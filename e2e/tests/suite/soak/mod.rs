@@ -111,7 +111,7 @@ fn soak(size: Size) -> Result<()> {
 
 fn play(ensembles: &mut Ensembles, clients: &Clients, event: Event) -> Result<()> {
     ensembles.undergo(event)?;
-    let went_on = clients.go_on_with(&ensembles.serving()?.concat());
+    let went_on = clients.go_on_with(&ensembles.serving()?);
     went_on.with_context(|| format!("after {event:?}"))?;
     std::thread::sleep(BETWEEN_EVENTS);
     let seconds = clients.begun.elapsed().as_secs();

@@ -107,8 +107,9 @@ pub(crate) const OUTAGE: Story = Story {
         assert!(!world.clients[0].is_open(), "a lock seems to be held");
 
         world.net.heal();
-        assert!(world.run_until(world.now + 5000, |w| w.is_healthy()
-            && w.clients[0].is_open()));
+        // A session of read-only mode ends with that mode, and home never knows it.
+        let is_back = |w: &World| w.is_healthy() && w.clients[0].may_write();
+        assert!(world.run_until(world.now + 5000, is_back));
         world
             .nodes
             .values_mut()

@@ -28,12 +28,16 @@ use crate::world::World;
 const RESTORER: usize = 0;
 /// Its longest wait for an answer.
 const TIME_LIMIT_MS: u64 = 3000;
+/// A restore ends with its epoch, so one must fit into this many transactions: its steps, one for
+/// each poll while a session with ephemeral nodes runs out, and two for each client's new session.
+const SHORTEST_EPOCH: u32 = 64;
 
 /// Takes a copy of the tree, lets the clients change it, and restores it: under faults, and then
 /// without.
 pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
     let mut scenario = Scenario::of(seed, None);
     scenario.setup.clients += 1;
+    scenario.setup.last_counter = scenario.setup.last_counter.max(SHORTEST_EPOCH);
     run_seed(seed, &scenario.setup, traced, |world| {
         world.note(|| format!("{scenario:?}"));
         world.recorder.end();

@@ -138,9 +138,11 @@ impl Stage {
 
     /// Saves the operator's log to a file, because it may explain why the test failed.
     fn write_log(&self) -> Result<()> {
-        let mut text = String::new();
+        // Only the events tell of pods that are gone, or have not started.
+        let mut text = self.operator.kubectl(&["get", "events"])?;
         for pod in self.operator.pod_names()? {
-            let log = self.operator.kubectl(&["logs", &pod, "--tail=2000"])?;
+            let log = self.operator.kubectl(&["logs", &pod, "--tail=2000"]);
+            let log = log.unwrap_or_else(|error| format!("{error:#}"));
             text.push_str(&format!("\n=== {pod}\n{log}"));
         }
         let path = tools::work_dir()?.join(format!("{}-operator.txt", self.namespace().name));

@@ -152,6 +152,8 @@ impl Member {
             let Some(connection) = connection.filter(|id| self.connections.contains(*id)) else {
                 continue;
             };
+            // A leader that answers a fence has survived the request: only the way there was lost.
+            let leaders = leaders.saturating_sub(u8::from(is_fenced));
             if leaders < limits::LEADERS_PER_REQUEST {
                 self.submit(cx, connection, request, leaders);
             } else {

@@ -2,12 +2,15 @@
 
 use std::cell::Cell;
 
+use bytes::Bytes;
+use node_core::limits;
 use node_core::member::{ClientPolicy, SessionKind};
 use node_core::peer::cause::LeaveCause;
-use node_core::proto::client::Request;
+use node_core::proto::client::{OpCode, Request};
 use node_core::zxid::ServerId;
 
 use crate::client::Mood;
+use crate::client::requests::create;
 use crate::network::Port;
 use crate::runner::{run_all, run_seed};
 use crate::scenario::{Scenario, THREE, settle};
@@ -101,6 +104,25 @@ fn story(timeout_ms: i32) -> World {
     assert!(world.clients[0].is_open());
     assert_eq!(world.peer(OBSERVER).observer_master(), Some(FOLLOWER));
     world
+}
+
+#[test]
+fn a_request_that_is_lost_with_several_masters_keeps_its_client_connected() {
+    let mut world = story(4000);
+    let connection = world.clients[0].connection();
+    world.request(0, create("/lost".into(), 0, Bytes::new()));
+    for _ in 0..limits::LEADERS_PER_REQUEST {
+        world.last_forwarded = None;
+        let last_op = |w: &World| Some(w.last_forwarded.as_ref()?.op);
+        let is_sent = |w: &World| last_op(w) == Some(OpCode::Create as i32);
+        assert!(world.run_until(world.now + 1000, is_sent));
+        let master = world.peer(OBSERVER).observer_master().unwrap();
+        world.crash(master);
+        world.start(master);
+    }
+    assert!(world.run_until(world.now + 1000, |w| w.clients[0].waits_for() == 0));
+    assert_eq!(world.clients[0].connection(), connection);
+    assert!(world.checkers.model.all().any(|(path, _)| path == "/lost"));
 }
 
 fn observers_of_voters(world: &World) -> [usize; 3] {

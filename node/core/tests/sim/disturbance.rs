@@ -196,7 +196,9 @@ impl<'a> Day<'a> {
     }
 
     fn start_later(&mut self, id: ServerId) {
-        let ms = self.world.rng.range(50, 1500);
+        // By then its observers have another master. It sends no DIFF from the log of an earlier
+        // life, and may keep three transactions in memory, where a real server keeps 500.
+        let ms = self.world.rng.range(200, 1500);
         self.pass(ms);
         self.world.start(id);
     }

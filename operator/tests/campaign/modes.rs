@@ -1,5 +1,6 @@
 //! Checks that a take-over or a standby is at rest.
 
+use operator::crd::maintenance::REPLACE_ANNOTATION;
 use operator::membership::ServerId;
 use operator::wanted::cluster::Cluster;
 
@@ -38,12 +39,21 @@ pub fn settled_placeholders(world: &World) -> Result<(), String> {
     }
 }
 
-/// Checks that as many members follow the source as the spec asks for.
+/// Checks that as many members follow the source as the spec asks for, and that none of them is to
+/// be replaced.
 pub fn settled_standby(world: &World, cluster: &Cluster) -> Result<(), String> {
     let follow = cluster.follow.as_ref().unwrap();
     let has_voters = follow.secret_name.is_none() || follow.allow_promotion;
     let wanted = cluster.voters.replicas * usize::from(has_voters) + cluster.observers.replicas;
     let servers = &world.ensemble.servers;
+    // An operator whose cache has not shown the request yet is at rest, too.
+    let is_asked = |id: &u32| {
+        let claim = world.store.find(&World::claim_key(*id));
+        claim.is_some_and(|it| !it["metadata"]["annotations"][REPLACE_ANNOTATION].is_null())
+    };
+    if let Some(id) = servers.values().map(|it| it.id).find(is_asked) {
+        return Err(format!("member {id} was to be replaced"));
+    }
     match servers.len() == wanted && servers.values().all(|it| world.is_serving(it)) {
         true => Ok(()),
         false => Err(format!("{wanted} members should follow the source")),

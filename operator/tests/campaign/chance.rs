@@ -8,6 +8,7 @@ use operator::kubernetes::objects::names;
 use operator::membership::{Membership, Role, ServerId};
 use operator::plan::Step;
 use operator::reconfigure::ReconfigError::NoQuorum;
+use operator::wanted::cluster::Cluster;
 use serde_json::{Value, json};
 
 use super::api_model::{Crash, Key, Random, Server, Trouble, World};
@@ -80,6 +81,8 @@ async fn tell(sim: &mut Sim, mut now: Value, random: &mut Random) -> Result<(), 
             checked_step(sim).await?;
         }
     }
+    // It stops all members, and the status gives this advice to keep the data.
+    now["follow"] = Value::Null;
     end(sim, now).await?;
     check_damaged_are_retired(&sim.world.lock())
 }
@@ -100,7 +103,9 @@ async fn checked_step(sim: &mut Sim) -> Result<(), String> {
     let (Some(step), Some(done)) = (&last.plan.next, &last.done) else {
         return Ok(());
     };
-    let is_suspended = last.cluster.as_ref().is_some_and(|it| it.suspended);
+    // These ensembles have a history of their own, so `follow` stops them like a suspension.
+    let stops_all = |it: &Cluster| it.suspended || it.follow.is_some();
+    let is_to_stop = last.cluster.as_ref().is_some_and(stops_all);
     let is_listed = |id: &ServerId| committed.role(*id).is_some();
     let votes = |id: &ServerId| committed.role(*id) == Some(Role::Voter);
     let runs = |id: &ServerId| running.contains(id);
@@ -117,7 +122,7 @@ async fn checked_step(sim: &mut Sim) -> Result<(), String> {
         }
         (_, Err(_)) => return Ok(()),
         (Step::Bootstrap { .. }, _) if !committed.servers.is_empty() => "the ensemble exists",
-        (Step::Stop { .. }, _) if is_suspended => return Ok(()),
+        (Step::Stop { .. }, _) if is_to_stop => return Ok(()),
         (Step::Stop { ids }, _) if ids.iter().any(|id| is_listed(id) && runs(id)) => {
             "it has not left"
         }

@@ -115,22 +115,23 @@ impl Operator {
         self.cluster.get(&arguments)
     }
 
-    /// The Deployment's pods, without those that are terminating.
-    pub fn pods(self) -> Result<Vec<Value>> {
+    /// The Deployment's pods, also those that are terminating.
+    fn all_pods(self) -> Result<Vec<Value>> {
         let selector = format!("--selector=app.kubernetes.io/name={NAME}");
         let found = self
             .cluster
             .get(&["--namespace", NAMESPACE, "pods", &selector])?;
         let items = found.and_then(|list| list["items"].as_array().cloned());
-        let stays = |pod: &Value| {
-            pod["metadata"]["deletionTimestamp"].is_null()
-                && !pod["metadata"]["ownerReferences"].is_null()
-        };
-        Ok(items
-            .unwrap_or_default()
-            .into_iter()
-            .filter(stays)
-            .collect())
+        let mut pods = items.unwrap_or_default();
+        pods.retain(|pod| !pod["metadata"]["ownerReferences"].is_null());
+        Ok(pods)
+    }
+
+    /// The Deployment's pods, without those that are terminating.
+    pub fn pods(self) -> Result<Vec<Value>> {
+        let mut pods = self.all_pods()?;
+        pods.retain(|pod| pod["metadata"]["deletionTimestamp"].is_null());
+        Ok(pods)
     }
 
     /// The names of these pods.
@@ -145,20 +146,24 @@ impl Operator {
         Ok(pods.iter().map(name).collect())
     }
 
-    /// Sets the number of replicas. Returns when all of them are ready and one is active.
+    /// Sets the number of replicas. Returns when all of them are ready and one is active, or with
+    /// none, when no operator is left.
     pub fn scale(self, replicas: u32) -> Result<()> {
         let count = format!("--replicas={replicas}");
         self.kubectl(&["scale", "deployment", NAME, &count])?;
+        if replicas == 0 {
+            // A terminating pod takes steps until the signal reaches it.
+            let are_gone = || Ok(self.all_pods()?.is_empty().then_some(()));
+            let what = "the operator's pods to end";
+            return self.cluster.wait(what, MAX_WAIT, are_gone);
+        }
         self.cluster
             .wait("the operator's replicas to be ready", MAX_WAIT, || {
                 let pods = self.pods()?;
                 let ready = pods.iter().filter(|pod| condition(pod, "Ready")).count();
                 Ok((pods.len() == replicas as usize && ready == pods.len()).then_some(()))
             })?;
-        if replicas > 0 {
-            self.wait_acting()?;
-        }
-        Ok(())
+        self.wait_acting().map(drop)
     }
 
     /// Restores the state after the installation, whatever a test has changed.

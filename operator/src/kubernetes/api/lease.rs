@@ -163,17 +163,30 @@ impl Keeper {
 
     /// Releases the lease, so that another operator does not have to wait until it expires.
     async fn release(mut self) {
-        let held = self.until.send_replace(None).is_some();
-        let Some(View { mut lease, .. }) = self.seen.take().filter(|_| held) else {
-            return;
-        };
-        let spec = lease.spec.get_or_insert_default();
-        spec.holder_identity = None;
-        spec.renew_time = Some(MicroTime(Timestamp::now()));
-        let post = PostParams::default();
-        let write = self.api.replace(&self.name.name, &post, &lease);
-        if let Err(error) = call_within(REQUEST_TIMEOUT, "releasing the lease", write).await {
-            tracing::warn!(lease = self.name.name, %error, "cannot release the lease; it will expire");
+        self.until.send_replace(None);
+        let freed = tokio::time::timeout(REQUEST_TIMEOUT, self.free()).await;
+        let late = |_| Err(ApiError::unanswered("releasing the lease", REQUEST_TIMEOUT));
+        if let Err(error) = freed.unwrap_or_else(late) {
+            tracing::warn!(lease = self.name.name, %error, "cannot release the lease; if it is ours, it will expire");
+        }
+    }
+
+    /// Takes our name off the lease. The last view may be outdated: a stop can cut a write short,
+    /// and that write still arrives, perhaps even after the look.
+    async fn free(&mut self) -> Result<(), ApiError> {
+        loop {
+            self.look().await?;
+            let Some(ours) = self.own_record() else {
+                return Ok(());
+            };
+            let free = LeaseSpec {
+                holder_identity: None,
+                renew_time: Some(MicroTime(Timestamp::now())),
+                ..ours.clone()
+            };
+            if self.write(free).await?.is_some() {
+                return Ok(());
+            }
         }
     }
 
@@ -200,7 +213,7 @@ impl Keeper {
             // the lease is enough.
             self.seen = None;
             self.look().await?;
-            return Ok(holds && self.is_ours());
+            return Ok(holds && self.own_record().is_some());
         };
         self.seen = Some(View {
             lease,
@@ -218,9 +231,10 @@ impl Keeper {
         Ok(true)
     }
 
-    fn is_ours(&self) -> bool {
-        let spec = self.seen.as_ref().and_then(|seen| seen.lease.spec.as_ref());
-        spec.and_then(|spec| spec.holder_identity.as_deref()) == Some(&self.name.identity)
+    /// The record that was seen last, if it names this process.
+    fn own_record(&self) -> Option<&LeaseSpec> {
+        let spec = self.seen.as_ref()?.lease.spec.as_ref()?;
+        (spec.holder_identity.as_ref() == Some(&self.name.identity)).then_some(spec)
     }
 
     async fn look(&mut self) -> Result<(), ApiError> {
@@ -350,7 +364,85 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
 #[cfg(test)]
 mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use http::{Method, Request, Response};
+    use kube::client::Body;
+
     use super::*;
+
+    /// The lease in an API server.
+    #[derive(Default)]
+    struct Stored {
+        spec: Option<LeaseSpec>,
+        version: u32,
+        /// So many writes find that another one has arrived just before them.
+        overtaken: u32,
+    }
+
+    impl Stored {
+        fn answer(&mut self, written: Option<Lease>) -> (u16, Vec<u8>) {
+            if let Some(written) = written {
+                self.version += self.overtaken.min(1);
+                self.overtaken = self.overtaken.saturating_sub(1);
+                if written.metadata.resource_version != Some(self.version.to_string()) {
+                    let conflict = r#"{"status": "Failure", "reason": "Conflict", "code": 409}"#;
+                    return (409, conflict.into());
+                }
+                self.spec = written.spec;
+                self.version += 1;
+            }
+            let mut lease = Lease::default();
+            lease.metadata.resource_version = Some(self.version.to_string());
+            lease.spec = self.spec.clone();
+            (200, serde_json::to_vec(&lease).unwrap())
+        }
+    }
+
+    fn keeper(identity: &str, stored: &Arc<Mutex<Stored>>) -> Keeper {
+        let stored = Arc::clone(stored);
+        let service = tower::service_fn(move |request: Request<Body>| {
+            let stored = Arc::clone(&stored);
+            async move {
+                let is_write = request.method() == Method::PUT;
+                let body = request.into_body().collect_bytes().await.unwrap();
+                let written = is_write.then(|| serde_json::from_slice(&body).unwrap());
+                let (code, answer) = stored.lock().unwrap().answer(written);
+                Response::builder().status(code).body(Body::from(answer))
+            }
+        });
+        let name = LeaseName {
+            name: "operator".into(),
+            namespace: "ns".into(),
+            identity: identity.into(),
+        };
+        Keeper::new(Client::new(service, "ns"), name).0
+    }
+
+    #[tokio::test]
+    async fn a_stop_during_a_renewal_still_hands_the_lease_over() {
+        // The renewal arrives before the release begins, or while it is under way.
+        for (arrived, overtaken) in [(1, 0), (0, 1)] {
+            let stored = Arc::default();
+            let (mut a, mut b) = (keeper("a", &stored), keeper("b", &stored));
+            assert!(a.try_once().await.unwrap());
+            assert!(!b.try_once().await.unwrap());
+            stored.lock().unwrap().version += arrived;
+            stored.lock().unwrap().overtaken = overtaken;
+            a.release().await;
+            assert!(b.try_once().await.unwrap(), "{arrived} {overtaken}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_operator_that_stands_by_does_not_release_the_lease_of_another() {
+        let stored = Arc::default();
+        let (mut a, mut b) = (keeper("a", &stored), keeper("b", &stored));
+        assert!(a.try_once().await.unwrap());
+        assert!(!b.try_once().await.unwrap());
+        b.release().await;
+        assert!(!keeper("c", &stored).try_once().await.unwrap());
+    }
 
     fn record(holder: Option<&str>, seconds: i32, transitions: i32) -> Lease {
         Lease {

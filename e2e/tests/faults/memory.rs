@@ -141,6 +141,7 @@ fn play(story: fn(&mut Lab, &mut Ensemble) -> Result<()>) -> Result<()> {
             let mut quiet = connect(voters[0])?;
             for (path, bytes, kind) in [
                 ("/jobs", 0, flags::PERSISTENT),
+                ("/other", 0, flags::PERSISTENT),
                 ("/state", STATE_BYTES, flags::PERSISTENT),
                 ("/lock", 0, flags::EPHEMERAL),
             ] {
@@ -279,13 +280,14 @@ fn leak_sessions(address: SocketAddr) -> usize {
 }
 
 fn clean_up(ensemble: &mut Ensemble) -> Result<()> {
-    let (address, more) = (
-        ensemble.server(1).address(),
-        create("/more", STATE_BYTES, &[Acl::open()]),
-    );
+    let address = ensemble.server(1).address();
+    // Another application may take about 0.3 % of a full tree from its reserve. This is more.
+    let beyond_share = number(ensemble.server(1), "zk_tree_limit_bytes")? / 200;
+    let one = create("/other/n", STATE_BYTES, &[Acl::open()]);
+    let more = vec![one; beyond_share.div_ceil(STATE_BYTES)];
     let mut client = connect(address)?;
     ensure!(
-        client.call(&more)?.err == ErrorCode::SYSTEM_ERROR.0,
+        client.pipeline(&more)?[more.len() - 1].err == ErrorCode::SYSTEM_ERROR.0,
         "the memory is not full"
     );
     client
@@ -297,7 +299,9 @@ fn clean_up(ensemble: &mut Ensemble) -> Result<()> {
         ))?
         .created()?;
     Zke::on(&address.to_string()).run(&["rm", "-r", "--yes", "/jobs"])?;
-    connect(address)?.call(&more)?.created()?;
+    for reply in connect(address)?.pipeline(&more)? {
+        reply.created()?;
+    }
     settle(ensemble, "cleaned up")?;
     for server in ensemble.servers.iter().filter(|it| it.pid().is_some()) {
         ensure!(

@@ -11,10 +11,10 @@ use e2e::kube::bed::{Bed, Group, Plan};
 use e2e::kube::cluster::{CONTROL, Capability, Image, in_network};
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::namespace::pod;
-use e2e::needs;
 use e2e::readers::PAUSE;
 use e2e::report::say;
 use e2e::s3::S3;
+use e2e::{needs, tools};
 use serde_json::{Value, json};
 
 use crate::autoscaling::zke;
@@ -46,6 +46,9 @@ fn so_do_clients_with_tls_and_the_example_for_production() -> Result<()> {
         "on-connect-tls",
     )?;
     let namespace = stage.namespace();
+    // That network has no way out, so these must be fetched first.
+    tools::packaged("weed")?;
+    namespace.cluster.image(Image::Bed)?;
     in_network(|| {
         let s3 = S3::start_on(CONTROL.into())?;
         let keys = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "bucket-keys"}, "stringData": BTreeMap::from(s3.env())});

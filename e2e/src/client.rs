@@ -16,6 +16,7 @@ use node_core::proto::client::{
     write_frame,
 };
 use node_core::proto::data::{Acl, Stat};
+use rustix::net::sockopt::set_socket_linger;
 use sasl::{Initiator, Password, Service, Step};
 
 use crate::pki;
@@ -445,6 +446,12 @@ impl Client {
             reply.err
         );
         Ok(())
+    }
+
+    /// Ends the connection with a reset, which frees its port at once. The session stays.
+    pub fn reset(self) -> io::Result<()> {
+        let socket = self.into_stream().socket;
+        Ok(set_socket_linger(socket, Some(Duration::ZERO))?)
     }
 
     /// Closes the session.

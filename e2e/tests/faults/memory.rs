@@ -265,11 +265,13 @@ fn watch_until_closed(address: SocketAddr, round: usize) -> Result<()> {
 }
 
 /// Opens sessions and drops their connections, until that is refused or the first ones expire.
+/// An orderly close would hold the port for a minute, and 1 GiB has more sessions than ports.
 fn leak_sessions(address: SocketAddr) -> usize {
     let until = Instant::now() + SESSION;
+    let leak_one = move || connect(address).is_ok_and(|client| client.reset().is_ok());
     let leak = move || {
         (0..)
-            .take_while(|_| Instant::now() < until && connect(address).is_ok())
+            .take_while(|_| Instant::now() < until && leak_one())
             .count()
     };
     let threads: Vec<_> = (0..20).map(|_| std::thread::spawn(leak)).collect();

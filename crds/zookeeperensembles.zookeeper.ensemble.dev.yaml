@@ -378,9 +378,7 @@ spec:
                 maxProperties: 100
                 type: object
               moveLeaderOfEpoch:
-                description: |-
-                  Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect.
-                  A leader before 0.3.0 is restarted for that.
+                description: Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect.
                 format: int64
                 nullable: true
                 type: integer
@@ -2586,6 +2584,7 @@ spec:
                 type: object
               updatePolicy:
                 default:
+                  minReadySeconds: 30
                   pause: false
                 description: How changes are rolled out.
                 properties:
@@ -4245,8 +4244,8 @@ spec:
                     type: string
                   prefersOwnBackup:
                     description: |-
-                      True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release
-                      0.2.0 begins such a restore.
+                      True if the ensemble's own backup is restored in place of `spec.restore.url`. Only a status
+                      of format 3 says so.
                     type: boolean
                   servesAt:
                     description: The time by which all old sessions have timed out. No member starts before.
@@ -4909,9 +4908,7 @@ spec:
                 maxProperties: 100
                 type: object
               moveLeaderOfEpoch:
-                description: |-
-                  Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect.
-                  A leader before 0.3.0 is restarted for that.
+                description: Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect.
                 format: int64
                 nullable: true
                 type: integer
@@ -7117,6 +7114,7 @@ spec:
                 type: object
               updatePolicy:
                 default:
+                  minReadySeconds: 30
                   pause: false
                 description: How changes are rolled out.
                 properties:
@@ -8776,8 +8774,8 @@ spec:
                     type: string
                   prefersOwnBackup:
                     description: |-
-                      True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release
-                      0.2.0 begins such a restore.
+                      True if the ensemble's own backup is restored in place of `spec.restore.url`. Only a status
+                      of format 3 says so.
                     type: boolean
                   servesAt:
                     description: The time by which all old sessions have timed out. No member starts before.

@@ -33,7 +33,7 @@ def commit_of(name: str) -> str:
 def check_out(commit: str, folder: Path) -> None:
     """Makes the folder a clean checkout. Its target folder and its unchanged files stay, so that Cargo compiles only what differs."""
     folder.mkdir(parents=True, exist_ok=True)
-    # A repository of its own, and no worktree: .ci/as-user copies it, and tests build earlier releases from its history.
+    # A repository of its own, and no worktree: .ci/as-user copies it, and tests build the last release from its history.
     for command in (
         ["init", "--quiet"],
         ["fetch", "--quiet", "--update-shallow", "--no-tags", str(ROOT), commit],

@@ -2,8 +2,8 @@ apiVersion: v2
 name: zookeeper-operator
 description: Runs ZooKeeper ensembles on Kubernetes and protects their quorum during every change
 type: application
-version: 0.6.0
-appVersion: 0.6.0
+version: 0.7.0
+appVersion: 0.7.0
 kubeVersion: ">=1.30.0-0"
 keywords: [zookeeper, operator, coordination]
 annotations:

@@ -153,18 +153,12 @@ monitoring:
     labels: {}
     ## Additional labels for every alert.
     alertLabels: {}
-    ## URL of the folder `docs/runbooks`, in your copy of this repository. Each alert links to `NAME.md` there. A URL that ends with `.md`, `.html` or `#` is one page, with a heading for each alert.
+    ## URL of the folder `docs/runbooks`, in your copy of this repository. Each alert links to `NAME.md` there.
     runbookUrl: docs/runbooks
     ## Also notify of each planned leader change, with the severity `info`.
     plannedLeaderChanges: false
     ## Settings for single alerts, by name: `enabled`, `severity`, `for` and `threshold`. Example: `ZooKeeperSlowFlush: {threshold: 0.1, for: 5m}`.
     alerts: {}
-    ## Older settings of `ZooKeeperEnsembleWithoutLeader`: `enabled`, `severity`, and the delay in `seconds`. `alerts` overrides them.
-    withoutLeader: {}
-    ## The same for `ZooKeeperUnplannedLeaderChange`: `enabled`, `severity`, and for how many `minutes` it is shown.
-    unplannedLeaderChange: {}
-    ## The same for `ZooKeeperOperatorNotActing`: `enabled`, `severity`, and the delay in `minutes`.
-    operatorNotActing: {}
   dashboards:
     ## Create ConfigMaps with the Grafana dashboards. They need the recording rules of `monitoring.prometheusRule`.
     enabled: false

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use bytes::{Bytes, BytesMut};
 use node_client::blocking::Connection;
 use node_client::frames::Xids;
-use node_client::{Frozen, SessionId, Ticket, Zxid, op};
+use node_client::{SessionId, Ticket, Zxid, op};
 use node_core::jute::{Jute, Reader};
 use node_core::proto::client::{
     CreateRequest, NOTIFICATION_XID, OpCode, PING_XID, Request as CoreRequest, RequestHeader,
@@ -91,19 +91,19 @@ impl Request {
     /// A setData.
     #[must_use]
     pub fn set(path: &str, data: &[u8], version: i32) -> Self {
-        Self::of(&op::set(path, data.to_vec(), Some(version)).thaw())
+        Self::of(&op::set(path, data.to_vec(), Some(version)))
     }
 
     /// A delete that accepts any version.
     #[must_use]
     pub fn delete(path: &str) -> Self {
-        Self::of(&op::delete(path, None).thaw())
+        Self::of(&op::delete(path, None))
     }
 
     /// A getData without a watch.
     #[must_use]
     pub fn get(path: &str) -> Self {
-        Self::of(&op::get(path).thaw())
+        Self::of(&op::get(path))
     }
 
     /// An exists without a watch.
@@ -148,7 +148,6 @@ impl Request {
 
     /// Appends the request to `out` as a frame with this xid.
     pub fn write_frame(&self, xid: i32, out: &mut BytesMut) {
-        // `node-client` can name only the operations that it has frozen.
         let op = self.op as i32;
         write_frame(out, |out| {
             RequestHeader { xid, op }.write(out);
@@ -407,8 +406,8 @@ impl Client {
         let mut out = BytesMut::new();
         for request in requests {
             // A later operation has no fixed xid, and so is numbered like a read.
-            let op = node_client::OpCode::from_number(request.op as i32);
-            let xid = self.xids.next(op.unwrap_or(node_client::OpCode::GetData));
+            let op = OpCode::from_number(request.op as i32);
+            let xid = self.xids.next(op.unwrap_or(OpCode::GetData));
             request.write_frame(xid, &mut out);
         }
         self.connection.stream.get_mut().write_all(&out)

@@ -18,6 +18,7 @@ pub mod garbage;
 pub mod generator;
 pub mod harness;
 pub mod histogram;
+pub mod http;
 pub mod kube;
 pub mod level;
 pub mod load;

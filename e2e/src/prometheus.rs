@@ -185,19 +185,8 @@ impl Stack {
 
     /// Calls the HTTP API of Prometheus, and returns the data of its answer.
     pub fn api(&self, path: &str, form: &[(&str, &str)]) -> Result<Value> {
-        let escape = |text: &str| -> String {
-            let bytes: Vec<String> = text.bytes().map(|byte| format!("%{byte:02x}")).collect();
-            bytes.concat()
-        };
-        let pair = |(key, value): &(&str, &str)| format!("{key}={}", escape(value));
-        let pairs = form.iter().map(pair).collect::<Vec<_>>().join("&");
-        let mut stream = TcpStream::connect(self.prometheus)?;
-        stream.set_read_timeout(Some(HTTP_TIMEOUT))?;
-        stream.write_all(format!("GET /api/v1/{path}?{pairs} HTTP/1.0\r\n\r\n").as_bytes())?;
-        let mut text = String::new();
-        stream.read_to_string(&mut text)?;
-        let (_, body) = text.split_once("\r\n\r\n").context("no answer")?;
-        let mut answer: Value = serde_json::from_str(body).context(text.clone())?;
+        let text = crate::http::get(self.prometheus, &format!("/api/v1/{path}"), form)?;
+        let mut answer: Value = serde_json::from_str(&text).context(text.clone())?;
         ensure!(answer["status"] == "success", "{form:?}: {answer}");
         Ok(answer["data"].take())
     }

@@ -1,33 +1,14 @@
-//! The earlier releases, for the tests of upgrades. `e2e/earlier-release` builds them.
+//! The last release, for the tests of upgrades. `e2e/earlier-release` builds it.
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use anyhow::{Result, ensure};
 
-use crate::needs;
+/// The commit of the last release, which is the floor. An ensemble can go back to it.
+pub const LAST: &str = "07cfde77";
 
-/// The first release.
-pub const FIRST: &str = "fd1aefd";
-/// The second release. Like the first, it has the version 0.1.0.
-pub const SECOND: &str = "f096d7d7";
-/// The last release, 0.5.0. An ensemble can go back to it.
-pub const LAST: &str = "4af6e01f";
-
-/// The commits of the releases to upgrade from. Building them takes minutes, so the test is ignored
-/// at quick depth. `ZK_E2E_RELEASE` names a single one, at any depth.
-pub fn earlier() -> Result<Vec<&'static str>> {
-    if let Ok(only) = std::env::var("ZK_E2E_RELEASE") {
-        return Ok(vec![only.leak()]);
-    }
-    needs::long()?;
-    Ok(vec![
-        FIRST, SECOND, "87e7d4dd", "effdd796", "f1404fa1", LAST,
-    ])
-}
-
-/// The folder with `zookeeper-node` and `zookeeper-operator` of a release, and `zke` if it has
-/// that.
+/// The folder with the programs of a release.
 pub fn programs(commit: &str) -> Result<PathBuf> {
     Ok(sources(commit)?.join("bin"))
 }

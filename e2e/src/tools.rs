@@ -18,7 +18,7 @@ use crate::report::say;
 pub const APACHE_VERSION: &str = "3.9.5";
 /// The second judge.
 pub const APACHE_NEWEST: &str = "3.10.0";
-const PROFILE_DIRS: [&str; 5] = ["debug", "release", "images", "dist", "quick"];
+const PROFILE_DIRS: [&str; 4] = ["debug", "release", "images", "dist"];
 const CURATOR_VERSION: &str = "5.9.0";
 const KAZOO: &str = "kazoo==2.11.*";
 const BROWSER: [&str; 2] = ["playwright==1.66.*", "axe-playwright-python==0.1.8"];

@@ -2,8 +2,7 @@
 //! real keys or cluster.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::SystemTime;
@@ -155,10 +154,7 @@ impl Shipper {
 
     /// The value of the metric `zookeeper_backup_NAME`.
     pub fn metric(&self, name: &str) -> Result<f64> {
-        let (mut stream, mut text) = (TcpStream::connect(self.http)?, String::new());
-        stream.set_read_timeout(Some(MAX_WAIT))?;
-        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
-        stream.read_to_string(&mut text)?;
+        let text = crate::http::get(self.http, "/metrics", &[])?;
         let start = format!("zookeeper_backup_{name} ");
         let value = text.lines().find_map(|line| line.strip_prefix(&start));
         Ok(value

@@ -69,11 +69,18 @@ pub(crate) async fn open_quorum_ports(
         Some(_) => acceptors.spawn(calls::keep_in_touch(shared.clone())),
         None => acceptors.spawn(sites.run()),
     };
-    let relay = serve(numbers.relayed());
+    let observer_master = serve(numbers.via_master());
     acceptors
         .spawn(Listeners::new(shared.clone(), Port::Quorum, listeners, serve(numbers)).follow());
-    acceptors
-        .spawn(Listeners::new(shared.clone(), Port::ObserverMaster, Vec::new(), relay).follow());
+    acceptors.spawn(
+        Listeners::new(
+            shared.clone(),
+            Port::ObserverMaster,
+            Vec::new(),
+            observer_master,
+        )
+        .follow(),
+    );
     let elections = bind_all(shared.clone(), Port::Election, retries).await?;
     let (commands, received) = mpsc::unbounded_channel();
     tokio::spawn(election::run(

@@ -92,7 +92,7 @@ impl Home {
                 serves: own.serves,
                 lag: self.heard.map_or(0, |(.., lag)| lag),
                 behind_ms: millis(now - self.complete_at),
-                state: Some(self.state(own)),
+                state: self.state(own),
             },
         }
     }

@@ -206,9 +206,10 @@ fn saved(text: &str) -> Vec<Vec<u8>> {
         ]
     });
     let encoded = texts.flat_map(|text| {
+        let marked = format!("\u{feff}{}", text.trim_start_matches('\u{feff}'));
         [
-            text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
             text.into_bytes(),
         ]
     });
@@ -236,6 +237,17 @@ fn files_as_people_save_them_mean_the_same_or_get_a_message_with_the_cause() {
             let (config, said) = folder.read();
             assert!(config == clean, "{}\n{said}", bytes.escape_ascii());
         }
+        folder.write(
+            name,
+            text.encode_utf16()
+                .flat_map(u16::to_be_bytes)
+                .collect::<Vec<_>>(),
+        );
+        let (config, said) = folder.read();
+        assert!(
+            config.is_none() && (said.contains("UTF-16") || name == "myid"),
+            "{said}"
+        );
         for (before, after, cause) in [
             ("", " # why", "start of a line"),
             ("", "\u{a0}", "outside ASCII"),

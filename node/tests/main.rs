@@ -14,7 +14,6 @@ mod full_disk;
 mod home;
 mod image;
 mod log_writer;
-mod offered;
 mod probe;
 mod reference_pages;
 mod simulated_disk;

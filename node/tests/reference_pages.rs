@@ -114,7 +114,7 @@ A test makes this page from `node/zoo/src/keys.rs`. `UPDATE_EXPECT=1 cargo test 
 
 `zoo.cfg` is a Java properties file: `=`, `:` or a blank between key and value, `#` at the start of a comment line. Each key may be
 written with or without `zookeeper.` before it, so what Apache takes as a Java system property stands in the file too.
-The encoding is ISO 8859-1, with `\\uXXXX` for other characters. Byte order marks, UTF-16 and all line ends are read too, also in the
+The encoding is ISO 8859-1, with `\\uXXXX` for other characters. UTF-16 with a byte order mark, a mark of UTF-8 and all line ends are read too, also in the
 dynamic file and in `myid`.
 
 The membership is not in the tables: `server.N=host:2888:3888[:participant|:observer][;[address:]2181]`, `group.N=a:b:c`

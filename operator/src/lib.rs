@@ -3,22 +3,23 @@
 //! This crate runs members as pods, and [`local`] as processes. Both are backends of the same
 //! [`reconcile`].
 
-pub use earlier::{certificates, observed, status};
 pub use operator_local as local;
-pub use operator_model::{advice, crd, membership, plan, resolve, stage, tenant, wanted};
-pub use operator_reconcile::{backend, contact, monitor, move_leader, reconcile, reconfigure};
+pub use operator_model::{
+    advice, certificates, crd, membership, plan, resolve, stage, status, tenant, wanted,
+};
+pub use operator_reconcile::{
+    backend, contact, monitor, move_leader, observed, reconcile, reconfigure,
+};
 
 pub mod kubernetes;
 
 pub mod check;
 pub mod permissions;
 
-mod earlier;
-
 use std::io::Read as _;
 use std::path::Path;
 
-use wanted::cluster::Cluster;
+use wanted::valid_spec::ValidSpec;
 
 /// The steps from one manifest to another, one per line. Errors have a line for each problem.
 ///
@@ -34,16 +35,16 @@ pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String
     if let ([only], [] | [_]) = (to.as_slice(), from.as_slice()) {
         return Ok(steps_between(from.first().cloned(), only.clone()));
     }
-    let name = |it: &Cluster| format!("{}/{}", it.namespace, it.name);
-    let plan = |to: Cluster| {
+    let name = |it: &ValidSpec| format!("{}/{}", it.namespace, it.name);
+    let plan = |to: ValidSpec| {
         let from = from.iter().find(|it| name(it) == name(&to)).cloned();
         format!("{}:\n{}", name(&to), steps_between(from, to))
     };
     Ok(to.into_iter().map(plan).collect())
 }
 
-fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
-    let resume = |mut it: Cluster| {
+fn steps_between(from: Option<ValidSpec>, mut to: ValidSpec) -> String {
+    let resume = |mut it: ValidSpec| {
         // The steps of a site are the same for any Secret with enough ids, but for their numbers.
         if it.site_secret(None).is_some() {
             it.set_home(Ok(crd::sites::Home {
@@ -66,7 +67,7 @@ fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
         plan::carry_out(&from, &wanted::desired::desired(&from), &mut world);
         for member in world.members.values_mut() {
             let [before, now] = [&from, &to].map(|it| it.role(member.role).tolerations());
-            if wanted::cluster::tolerates_less(before, now) {
+            if wanted::valid_spec::tolerates_less(before, now) {
                 member.template_hash = None;
             }
         }
@@ -95,7 +96,7 @@ fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
     }
 }
 
-fn read_manifests(file: &Path) -> Result<Vec<Cluster>, Vec<String>> {
+fn read_manifests(file: &Path) -> Result<Vec<ValidSpec>, Vec<String>> {
     let mut input = Vec::new();
     let bytes = match file == Path::new("-") {
         true => std::io::stdin().read_to_end(&mut input).map(|_| input),

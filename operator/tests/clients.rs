@@ -8,7 +8,7 @@ use operator::wanted::desired::desired;
 use operator::wanted::sasl::{files, kerberos_image};
 use operator::wanted::validate::validate_all;
 
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 
 #[test]
 fn no_name_leads_to_the_servers_nodes_or_into_another_subtree() {
@@ -42,7 +42,7 @@ fn the_ensemble_says_who_may_ask_and_keeps_its_own_subjects() {
         ("access: {namespaces: ['*']}", "default.demo-client", false),
         ("access: {}", "default.demo-1", false),
     ] {
-        let verdict = Tenant::of_user(user).unwrap().check_allowed(&cluster(spec));
+        let verdict = Tenant::of_user(user).unwrap().check_allowed(&valid(spec));
         assert_eq!(verdict.is_ok(), is_allowed, "{spec} {user}");
     }
 }
@@ -50,7 +50,7 @@ fn the_ensemble_says_who_may_ask_and_keeps_its_own_subjects() {
 #[test]
 fn an_identity_that_could_not_connect_is_refused() {
     let kinds = |spec| {
-        [None, Some(Certificate), Some(Password)].map(|it| identity_kind(&cluster(spec), it).ok())
+        [None, Some(Certificate), Some(Password)].map(|it| identity_kind(&valid(spec), it).ok())
     };
     assert_eq!(kinds(""), [Some(Password), None, Some(Password)]);
     assert_eq!(
@@ -61,7 +61,7 @@ fn an_identity_that_could_not_connect_is_refused() {
 
 #[test]
 fn only_what_servers_read_restarts_them() {
-    let hash = |spec| desired(&cluster(spec)).voter.hash;
+    let hash = |spec| desired(&valid(spec)).voter.hash;
     assert_eq!(
         hash(""),
         hash("services: {externalNames: [zk.example.com]}")
@@ -113,7 +113,7 @@ fn mistakes_are_named() {
 
 #[test]
 fn an_exposed_ensemble_hides_its_members_in_one_step_and_can_list_them_again() {
-    let mut world = at_rest(&cluster("services: {advertiseMembers: true}"));
+    let mut world = at_rest(&valid("services: {advertiseMembers: true}"));
     for (spec, renames) in [
         ("services: {client: {type: NodePort}}", 1),
         (
@@ -125,8 +125,8 @@ fn an_exposed_ensemble_hides_its_members_in_one_step_and_can_list_them_again() {
             1,
         ),
     ] {
-        let cluster = cluster(spec);
-        let mut steps = carry_out(&cluster, &desired(&cluster), &mut world);
+        let valid_spec = valid(spec);
+        let mut steps = carry_out(&valid_spec, &desired(&valid_spec), &mut world);
         steps.retain(|it| matches!(it, Step::Rename { .. }));
         assert_eq!(steps.len(), renames, "{spec}");
     }
@@ -134,7 +134,7 @@ fn an_exposed_ensemble_hides_its_members_in_one_step_and_can_list_them_again() {
 
 #[test]
 fn a_password_that_jaas_cannot_hold_is_refused_without_being_shown() {
-    let spec = cluster("sasl: {secretName: a}").sasl.unwrap();
+    let spec = valid("sasl: {secretName: a}").sasl.unwrap();
     for password in [&b"\n"[..], b"hidden\nline", b"hidden${a}", b"hidden\xff"] {
         let words = files(&spec, &[("bob".into(), password.into())].into()).unwrap_err();
         assert!(

@@ -41,7 +41,7 @@ fn rendered(key: &str, value: &str, dir: &Path) -> Option<String> {
         "metadata": {"name": "demo"},
         "spec": {"config": {key: value}},
     });
-    let cluster = validate(&parse(&manifest.to_string()).unwrap()).ok()?;
+    let spec = validate(&parse(&manifest.to_string()).unwrap()).ok()?;
     let address = Address {
         host: "demo-1".to_owned(),
         quorum_port: 2888,
@@ -67,7 +67,7 @@ fn rendered(key: &str, value: &str, dir: &Path) -> Option<String> {
         version: 0,
         servers,
     });
-    Some(zoo_cfg(&desired(&cluster).voter, &place, role, &source))
+    Some(zoo_cfg(&desired(&spec).voter, &place, role, &source))
 }
 
 #[test]

@@ -10,15 +10,15 @@ use operator::monitor::board::{Figures, Name};
 use operator::observed::{Disruption, Instance, Member, Observed, State};
 use operator::plan::{Plan, Step, plan};
 use operator::status::{LastPass, Now, compute};
-use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
+use operator::wanted::valid_spec::ValidSpec;
 use zoo::answers::Srvr;
 
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 
 /// Three voters, of which member 1 leads epoch 1, and an operator that has seen that.
 struct Story {
-    cluster: Cluster,
+    spec: ValidSpec,
     world: Observed,
     status: ZooKeeperEnsembleStatus,
     last_pass: LastPass,
@@ -31,10 +31,10 @@ impl Story {
     }
 
     fn with(spec: &str) -> Self {
-        let cluster = cluster(spec);
+        let valid_spec = valid(spec);
         let mut story = Self {
-            world: at_rest(&cluster),
-            cluster,
+            world: at_rest(&valid_spec),
+            spec: valid_spec,
             status: ZooKeeperEnsembleStatus::default(),
             last_pass: LastPass::default(),
             now: "2026-01-01T00:00:00Z".parse().unwrap(),
@@ -80,7 +80,7 @@ impl Story {
 
     /// A pass, some seconds after the last one.
     fn pass(&mut self, after_s: i64) -> &mut Self {
-        let plan = plan(&self.cluster, &desired(&self.cluster), &self.world);
+        let plan = plan(&self.spec, &desired(&self.spec), &self.world);
         self.pass_with(after_s, &plan)
     }
 
@@ -96,9 +96,9 @@ impl Story {
     fn pass_with(&mut self, after_s: i64, plan: &Plan) -> &mut Self {
         self.now += SignedDuration::from_secs(after_s);
         self.world.unwatched = self.last_pass.is_broken(self.now);
-        let (cluster, desired) = (&self.cluster, desired(&self.cluster));
+        let (spec, desired) = (&self.spec, desired(&self.spec));
         let status = compute(
-            cluster,
+            spec,
             &desired,
             &self.world,
             plan,
@@ -127,7 +127,7 @@ impl Story {
     fn shown(&self) -> Monitor {
         let (monitor, figures) = (Monitor::default(), Figures::of(&self.world));
         let board = &monitor.board;
-        board.show(&name(), &self.cluster, &self.status, figures, self.now);
+        board.show(&name(), &self.spec, &self.status, figures, self.now);
         monitor
     }
 }

@@ -335,25 +335,6 @@ fn a_broken_edit_is_explained_and_the_old_manifest_stays_in_force() {
     operator.wait().unwrap();
 }
 
-/// Release 0.5.0 reads only a number there, and would refuse the folder.
-#[test]
-fn a_percentage_of_observers_stays_out_of_the_folder() {
-    let place = Place::new();
-    let manifest = MANIFEST.replace(
-        "spec: {",
-        "spec: {updatePolicy: {maxObserversAtOnce: 10%}, ",
-    );
-    fs::write(place.path("demo.yaml"), manifest).unwrap();
-    let (mut operator, _) = place.start();
-    signal(&operator, Signal::TERM);
-    operator.wait().unwrap();
-    let status = fs::read_to_string(place.path("demo.zke/status.yaml")).unwrap();
-    assert!(
-        status.contains("updatePolicy") && !status.contains("10%"),
-        "{status}"
-    );
-}
-
 #[test]
 fn the_folder_tells_how_each_member_is_configured() {
     let place = Place::new();

@@ -1,14 +1,14 @@
 //! Invalid manifests, each with the complete error output.
 
 use expect_test::{Expect, expect};
-use operator::wanted::cluster::Cluster;
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::{beyond_the_pod, parse, validate};
 
 fn check(manifest: &str, expected: Expect) {
     let problems = match parse(manifest).and_then(|ensemble| validate(&ensemble)) {
-        Ok(cluster) => format!(
+        Ok(spec) => format!(
             "valid: {} voters, {} observers\n",
-            cluster.voters.replicas, cluster.observers.replicas
+            spec.voters.replicas, spec.observers.replicas
         ),
         Err(problems) => problems
             .iter()
@@ -33,33 +33,6 @@ fn the_shortest_manifest_has_three_voters() {
         valid: 3 voters, 0 observers
     "#]],
     );
-}
-
-/// The first release does not open a folder of `local` whose `status.yaml` has any other field.
-#[test]
-fn only_defaults_that_the_first_release_knows_are_written() {
-    let written = |text| serde_yaml::to_string(&parse(&spec(text)).unwrap().spec).unwrap();
-    expect![[r#"
-        voters:
-          replicas: 3
-        observers:
-          replicas: 0
-        allowEvenVoters: false
-        storage:
-          size: 10Gi
-          whenScaledDown: Delete
-          whenDeleted: Retain
-        updatePolicy:
-          pause: false
-        repair:
-          replaceDamaged: true
-        networkPolicy:
-          enabled: true
-        podDisruptionBudget:
-          enabled: true
-    "#]]
-    .assert_eq(&written("{}"));
-    assert!(written("{updatePolicy: {minReadySeconds: 0}}").contains("minReadySeconds: 0"));
 }
 
 #[test]
@@ -128,11 +101,11 @@ fn values_of_the_wrong_type() {
     check(
         &spec("{voters: {replicas: three}, observers: 2, allowEvenVoters: 'yes', image: 7}"),
         expect![[r#"
-        spec.allowEvenVoters: is "yes"; expected true or false
-        spec.image: is 7; expected a string
-        spec.observers: is 2; expected a map of fields
-        spec.voters.replicas: is "three"; expected a whole number
-    "#]],
+            spec.allowEvenVoters: is "yes"; expected true or false
+            spec.image: is 7; expected a string. Put it in quotes
+            spec.observers: is 2; expected a map of fields
+            spec.voters.replicas: is "three"; expected a whole number
+        "#]],
     );
 }
 
@@ -301,7 +274,7 @@ fn one_ensemble_a_file() {
 fn pod_settings_may_not_take_a_members_identity() {
     check(
         &spec(
-            "{pod: {labels: {app.kubernetes.io/name: x, team: a}, overrides: {metadata: {annotations: {zookeeper.ensemble.dev/x: y}}, \
+            "{pod: {labels: {app.kubernetes.io/name: x, team: a}, overrides: {metadata: {annotations: {zookeeper.ensemble.dev/x: z}}, \
              spec: {hostname: h, restartPolicy: Never, volumes: [{name: data, emptyDir: {}}], \
              containers: [{name: zookeeper, image: other, args: [x], volumeMounts: [{name: x, mountPath: /data}]}]}}}}",
         ),
@@ -356,7 +329,7 @@ fn settings_of_kubernetes() {
         expect![[r#"
             spec.pod.tolerations[0].operater: unknown field; did you mean "operator"?
             spec.services.client.type: "Magic" is not allowed; use one of ClusterIP, NodePort, LoadBalancer
-            spec.storage.log.size: is 0; expected a string
+            spec.storage.log.size: is 0; expected a string. Put it in quotes
             spec.updatePolicy.maxObserversAtOnce: 0 is too small; the minimum is 1
         "#]],
     );
@@ -388,13 +361,13 @@ fn what_the_first_release_has_kept_can_be_read() {
     let manifest = spec(
         "{config: {tickTime: 1000}, repair: {afterNodeLost: 90s}, updatePolicy: {maxObserversAtOnce: 1}}",
     );
-    let cluster = validate(&parse(&manifest).unwrap()).unwrap();
-    let read = Cluster {
-        name: cluster.name.clone(),
-        namespace: cluster.namespace.clone(),
+    let valid_spec = validate(&parse(&manifest).unwrap()).unwrap();
+    let read = ValidSpec {
+        name: valid_spec.name.clone(),
+        namespace: valid_spec.namespace.clone(),
         ..serde_json::from_str(&kept).unwrap()
     };
-    assert_eq!(read, cluster);
+    assert_eq!(read, valid_spec);
 }
 
 #[test]
@@ -411,15 +384,15 @@ fn a_share_is_a_number_or_a_percentage_and_is_kept_with_a_number_for_the_way_bac
         ("10%", [1, 1, 3, 10]),
         ("100%", [1, 3, 29, 99]),
     ] {
-        let cluster = read(share).unwrap();
+        let valid_spec = read(share).unwrap();
         assert_eq!(
-            [1, 4, 30, 100].map(|it| cluster.observers_at_once.of(it)),
+            [1, 4, 30, 100].map(|it| valid_spec.observers_at_once.of(it)),
             sizes
         );
-        let kept = serde_json::to_value(&cluster).unwrap();
+        let kept = serde_json::to_value(&valid_spec).unwrap();
         assert!(kept["observersAtOnce"].as_u64() >= Some(1), "{kept}");
-        let back: Cluster = serde_json::from_value(kept).unwrap();
-        assert_eq!(back.observers_at_once, cluster.observers_at_once);
+        let back: ValidSpec = serde_json::from_value(kept).unwrap();
+        assert_eq!(back.observers_at_once, valid_spec.observers_at_once);
     }
     for wrong in ["0", "51", "0%", "101%", "'5'", "1.5", "half", "[1]"] {
         let problems = read(wrong).unwrap_err();
@@ -433,10 +406,10 @@ fn a_roles_storage_is_merged_over_the_one_for_all() {
         "{storage: {size: 5Gi, storageClass: fast, whenScaledDown: Retain, log: {size: 1Gi, storageClass: log}}, \
           voters: {storage: {size: 50Gi, log: {size: 2Gi}}}}",
     );
-    let cluster = validate(&parse(&manifest).unwrap()).unwrap();
+    let valid_spec = validate(&parse(&manifest).unwrap()).unwrap();
     let text = |storage| serde_json::to_string(storage).unwrap();
-    expect![[r#"{"size":"50Gi","storageClass":"fast","log":{"size":"2Gi","storageClass":"log"},"whenScaledDown":"Retain","whenDeleted":"Retain"}"#]].assert_eq(&text(&cluster.voters.storage));
-    expect![[r#"{"size":"5Gi","storageClass":"fast","log":{"size":"1Gi","storageClass":"log"},"whenScaledDown":"Retain","whenDeleted":"Retain"}"#]].assert_eq(&text(&cluster.observers.storage));
+    expect![[r#"{"size":"50Gi","storageClass":"fast","log":{"size":"2Gi","storageClass":"log"},"whenScaledDown":"Retain","whenDeleted":"Retain"}"#]].assert_eq(&text(&valid_spec.voters.storage));
+    expect![[r#"{"size":"5Gi","storageClass":"fast","log":{"size":"1Gi","storageClass":"log"},"whenScaledDown":"Retain","whenDeleted":"Retain"}"#]].assert_eq(&text(&valid_spec.observers.storage));
 }
 
 #[test]
@@ -455,8 +428,8 @@ fn overrides_that_reach_beyond_the_pod_are_named() {
         expect![[""]],
     );
     check(
-        "{spec: {serviceAccountName: admin, automountServiceAccountToken: true, hostPID: true, nodeName: n, volumes: \
-          [{name: x, secret: {secretName: s}}, {name: y, hostPath: {path: /}}], containers: [{name: zookeeper, securityContext: \
+        "{spec: {serviceAccountName: admin, automountServiceAccountToken: true, hostPID: true, nodeName: a, volumes: \
+          [{name: x, secret: {secretName: s}}, {name: z, hostPath: {path: /}}], containers: [{name: zookeeper, securityContext: \
           {privileged: true}, envFrom: [{secretRef: {name: s}}], env: [{name: A, valueFrom: {secretKeyRef: {name: s, key: k}}}]}]}}",
         expect![[r#"
             spec.voters.pod.overrides.spec.automountServiceAccountToken
@@ -464,7 +437,7 @@ fn overrides_that_reach_beyond_the_pod_are_named() {
             spec.voters.pod.overrides.spec.nodeName
             spec.voters.pod.overrides.spec.serviceAccountName
             spec.voters.pod.overrides.spec.volumes[x].secret
-            spec.voters.pod.overrides.spec.volumes[y].hostPath
+            spec.voters.pod.overrides.spec.volumes[z].hostPath
             spec.voters.pod.overrides.spec.containers[zookeeper].envFrom
             spec.voters.pod.overrides.spec.containers[zookeeper].securityContext
             spec.voters.pod.overrides.spec.containers[zookeeper].env[A].valueFrom.secretKeyRef

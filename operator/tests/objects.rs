@@ -9,13 +9,13 @@ use operator::kubernetes::objects::pod::pod;
 use operator::kubernetes::objects::{Kind, Object, absent, member_config, shared};
 use operator::membership::{Membership, Role, Server, ServerId};
 use operator::observed::{Answer, Instance, Member, Observed, State};
-use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::{Desired, desired};
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::{parse, validate};
 
 struct Scene {
     ensemble: ZooKeeperEnsemble,
-    cluster: Cluster,
+    spec: ValidSpec,
     desired: Desired,
     settings: Settings,
 }
@@ -35,11 +35,11 @@ fn scene(spec: &str) -> Scene {
         cluster_sets_users: false,
         any_pod_overrides: false,
     };
-    let cluster = settings.complete(validate(&ensemble).unwrap());
-    let desired = desired(&cluster);
+    let valid_spec = settings.complete(validate(&ensemble).unwrap());
+    let desired = desired(&valid_spec);
     Scene {
         ensemble,
-        cluster,
+        spec: valid_spec,
         desired,
         settings,
     }
@@ -53,7 +53,7 @@ impl Scene {
         for (id, role) in members {
             let (id, address) = (
                 ServerId(*id),
-                self.settings.address(&self.cluster, ServerId(*id)),
+                self.settings.address(&self.spec, ServerId(*id)),
             );
             let member = Member::new(*role, true, address.clone());
             observed.members.insert(id, member);
@@ -72,34 +72,34 @@ impl Scene {
     fn pod(&self, id: u32, role: Role) -> String {
         let Self {
             ensemble,
-            cluster,
+            spec,
             desired,
             settings,
         } = self;
-        let pod = pod(ensemble, cluster, desired, settings, ServerId(id), role);
+        let pod = pod(ensemble, spec, desired, settings, ServerId(id), role);
         serde_yaml::to_string(&pod).unwrap()
     }
 
     fn names(&self, observed: &Observed) -> String {
         let Self {
             ensemble,
-            cluster,
+            spec,
             settings,
             ..
         } = self;
-        let there = shared(ensemble, cluster, settings, observed);
+        let there = shared(ensemble, spec, settings, observed);
         let mut text: String = there
             .iter()
             .map(|it| format!("{:?} {}\n", it.kind(), it.name()))
             .collect();
-        for (kind, name) in absent(ensemble, cluster, settings, observed) {
+        for (kind, name) in absent(ensemble, spec, settings, observed) {
             text.push_str(&format!("no {kind:?} {name}\n"));
         }
         text
     }
 
     fn object(&self, observed: &Observed, kind: Kind, name: &str) -> String {
-        let objects = shared(&self.ensemble, &self.cluster, &self.settings, observed);
+        let objects = shared(&self.ensemble, &self.spec, &self.settings, observed);
         let object = objects
             .iter()
             .find(|it| it.kind() == kind && it.name() == name)
@@ -150,7 +150,7 @@ fn claims_outlive_the_ensemble_unless_they_are_to_go_with_it() {
         let scene = scene(spec);
         let claims = claims(
             &scene.ensemble,
-            &scene.cluster,
+            &scene.spec,
             ServerId(2),
             Role::Voter,
             founder,
@@ -264,7 +264,7 @@ fn a_future_voter_counts_when_it_has_caught_up() {
     let scene = scene("voters: {replicas: 5}");
     let mut observed = scene.with(&THREE);
     observed.committed = observed.initial.clone();
-    let address = scene.settings.address(&scene.cluster, ServerId(4));
+    let address = scene.settings.address(&scene.spec, ServerId(4));
     let future = Member::new(Role::Voter, false, address);
     observed.members.insert(ServerId(4), future);
     let answer = |state: State| Answer {
@@ -364,7 +364,7 @@ fn anyone_may_be_a_client_unless_the_manifest_names_them() {
 fn config(scene: &Scene, observed: &Observed, id: u32) -> String {
     let map = member_config(
         &scene.ensemble,
-        &scene.cluster,
+        &scene.spec,
         &scene.desired,
         &scene.settings,
         observed,
@@ -410,7 +410,7 @@ fn a_newcomer_that_nobody_knows_observes() {
 fn a_future_voter_keeps_the_membership_itself_from_its_first_start_on() {
     let scene = scene("");
     let mut observed = scene.with(&THREE);
-    let address = scene.settings.address(&scene.cluster, ServerId(4));
+    let address = scene.settings.address(&scene.spec, ServerId(4));
     let newcomer = Member::new(Role::Voter, false, address);
     observed.members.insert(ServerId(4), newcomer);
     expect![[r#"
@@ -469,18 +469,11 @@ fn a_cluster_that_gives_users_gets_pods_without_one() {
     scene.settings.cluster_sets_users = true;
     let Scene {
         ensemble,
-        cluster,
+        spec,
         desired,
         settings,
     } = &scene;
-    let pod = pod(
-        ensemble,
-        cluster,
-        desired,
-        settings,
-        ServerId(1),
-        Role::Voter,
-    );
+    let pod = pod(ensemble, spec, desired, settings, ServerId(1), Role::Voter);
     let security = pod.spec.unwrap().security_context.unwrap();
     assert_eq!((security.run_as_user, security.run_as_group), (None, None));
     assert_eq!(
@@ -496,7 +489,7 @@ fn the_service_of_the_observers_exists_without_them() {
         let scene = scene(spec);
         let all = shared(
             &scene.ensemble,
-            &scene.cluster,
+            &scene.spec,
             &scene.settings,
             &Observed::default(),
         );
@@ -546,14 +539,7 @@ fn observers_do_not_push_a_new_voter_to_the_node_of_another() {
     let it = scene("observers: {replicas: 2}");
     let made = |role: Role| {
         let id = ServerId(4);
-        pod(
-            &it.ensemble,
-            &it.cluster,
-            &it.desired,
-            &it.settings,
-            id,
-            role,
-        )
+        pod(&it.ensemble, &it.spec, &it.desired, &it.settings, id, role)
     };
     let avoids = |role: Role, other: Role| {
         let affinity = made(role).spec.unwrap().affinity.unwrap();
@@ -588,7 +574,7 @@ fn the_budget_counts_a_voter_whose_promotion_is_in_flight() {
         proposes: true,
         ..Answer::default()
     });
-    let objects = shared(&scene.ensemble, &scene.cluster, &scene.settings, &observed);
+    let objects = shared(&scene.ensemble, &scene.spec, &scene.settings, &observed);
     let budget = objects.iter().find(|it| it.name() == names::voters("demo"));
     let Some(Object::PodDisruptionBudget(budget)) = budget else {
         panic!("the voters have no budget");

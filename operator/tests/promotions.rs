@@ -10,7 +10,7 @@ use operator::wanted::desired::desired;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 
 async fn answer(listener: TcpListener, srvr: &str, conf: &str) {
     loop {
@@ -39,7 +39,7 @@ async fn hear(world: &mut Observed, id: u32, srvr: &str, conf: &str) {
 
 /// The plan when the manifest asks for `to`.
 fn said(world: &Observed, to: &str) -> String {
-    let to = cluster(to);
+    let to = valid(to);
     next(&to, &desired(&to), world).to_string()
 }
 
@@ -48,7 +48,7 @@ fn said(world: &Observed, to: &str) -> String {
 #[tokio::test]
 async fn an_observer_that_could_not_vote_is_not_promoted() {
     let to = "voters: {replicas: 5}";
-    let mut world = at_rest(&cluster("observers: {replicas: 1}"));
+    let mut world = at_rest(&valid("observers: {replicas: 1}"));
     world.members.get_mut(&ServerId(4)).unwrap().role = Role::Voter;
     hear(&mut world, 4, "Mode: observer\nHistory: unconfirmed\n", "").await;
     let waits = "waiting for member 4 to catch up before it can vote";
@@ -61,7 +61,7 @@ async fn an_observer_that_could_not_vote_is_not_promoted() {
 /// promote them it could not lead without them, and they need a leader to get their votes.
 #[tokio::test]
 async fn followers_that_could_not_vote_do_not_join_a_single_voter() {
-    let mut world = at_rest(&cluster(""));
+    let mut world = at_rest(&valid(""));
     let servers = &mut world.committed.as_mut().unwrap().servers;
     servers.retain(|id, _| id.0 == 3);
     for id in 1..=2 {
@@ -79,9 +79,9 @@ async fn followers_that_could_not_vote_do_not_join_a_single_voter() {
 /// voter again. From now on member 1 cannot lead without one of them.
 #[tokio::test]
 async fn members_whose_promotion_is_in_flight_are_neither_stopped_nor_deleted() {
-    let to = cluster("voters: {replicas: 1}");
+    let to = valid("voters: {replicas: 1}");
     let step = |world: &Observed| next(&to, &desired(&to), world).next;
-    let mut world = at_rest(&cluster(""));
+    let mut world = at_rest(&valid(""));
     let servers = &mut world.committed.as_mut().unwrap().servers;
     servers.retain(|id, _| id.0 == 1);
     hear(&mut world, 3, "Mode: follower\n", "").await;
@@ -111,7 +111,7 @@ async fn members_whose_promotion_is_in_flight_are_neither_stopped_nor_deleted() 
 /// member 1 answers its pings.
 #[tokio::test]
 async fn a_member_that_a_promotion_in_flight_needs_is_started_again() {
-    let mut world = at_rest(&cluster(""));
+    let mut world = at_rest(&valid(""));
     let servers = &mut world.committed.as_mut().unwrap().servers;
     servers.retain(|id, _| id.0 == 3);
     let proposal = "proposedVersion=100000001\n";
@@ -128,7 +128,7 @@ async fn a_member_that_a_promotion_in_flight_needs_is_started_again() {
 /// proposal.
 #[tokio::test]
 async fn no_voter_is_restarted_while_a_removal_is_in_flight() {
-    let mut world = at_rest(&cluster(""));
+    let mut world = at_rest(&valid(""));
     world.members.get_mut(&ServerId(3)).unwrap().template_hash = None;
     let proposal = "proposedVersion=100000001\n";
     hear(&mut world, 3, "Mode: leader\n", proposal).await;
@@ -143,7 +143,7 @@ async fn no_voter_is_restarted_while_a_removal_is_in_flight() {
 /// members 2, 3 and 5.
 #[tokio::test]
 async fn no_voter_is_restarted_for_the_password_while_a_removal_is_in_flight() {
-    let mut world = at_rest(&cluster("voters: {replicas: 5}"));
+    let mut world = at_rest(&valid("voters: {replicas: 5}"));
     assert!(said(&world, "").starts_with("remove member 4"));
     for (id, member) in &mut world.members {
         member.old_password = id.0 != 1;

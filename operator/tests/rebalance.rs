@@ -15,7 +15,7 @@ use operator::status::{compute, worth_writing};
 use operator::wanted::desired::desired;
 use zoo::usage::Usage;
 
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 
 /// The way in which a client finds its next member.
 #[derive(Clone, Copy, Debug)]
@@ -176,16 +176,16 @@ fn no_observer_stays_empty_even_with_few_clients() {
 
 #[test]
 fn a_restarted_container_is_an_occasion_and_a_resize_is_not() {
-    let cluster = cluster("rebalance: {}");
-    let mut world = at_rest(&cluster);
-    let plan = plan(&cluster, &desired(&cluster), &world);
+    let spec = valid("rebalance: {}");
+    let mut world = at_rest(&spec);
+    let plan = plan(&spec, &desired(&spec), &world);
     let [first, resized, restarted] =
         [("small", 0), ("large", 0), ("large", 1)].map(|(template, restarts)| {
             let (member, mut record) = (world.members.get_mut(&ServerId(1)).unwrap(), None);
             (member.pod.uid, member.pod.restarts, member.template_hash) =
                 (Some("pod".into()), restarts, Some(template.into()));
             follow(
-                &cluster,
+                &spec,
                 &world,
                 &plan,
                 &mut record,
@@ -253,12 +253,12 @@ fn without_other_members_nobody_is_spared() {
 
 #[test]
 fn figures_that_only_waver_are_never_worth_a_write() {
-    let cluster = cluster("");
-    let (desired, at) = (desired(&cluster), |s| {
+    let spec = valid("");
+    let (desired, at) = (desired(&spec), |s| {
         Timestamp::UNIX_EPOCH + SignedDuration::from_secs(s)
     });
     let status = |previous: &ZooKeeperEnsembleStatus, reads_per_s: u64, seconds| {
-        let mut world: Observed = at_rest(&cluster);
+        let mut world: Observed = at_rest(&spec);
         let usage = Usage {
             sessions: Some(7),
             reads_per_s,
@@ -274,16 +274,8 @@ fn figures_that_only_waver_are_never_worth_a_write() {
         for member in world.members.values_mut() {
             member.answer.as_mut().unwrap().usage = Some(usage);
         }
-        let plan = plan(&cluster, &desired, &world);
-        compute(
-            &cluster,
-            &desired,
-            &world,
-            &plan,
-            previous,
-            None,
-            at(seconds),
-        )
+        let plan = plan(&spec, &desired, &world);
+        compute(&spec, &desired, &world, &plan, previous, None, at(seconds))
     };
     let old = status(&ZooKeeperEnsembleStatus::default(), 1000, 0);
     for (reads, seconds, is_worth) in [(1090, 900, false), (2000, 29, false), (2000, 30, true)] {
@@ -294,8 +286,8 @@ fn figures_that_only_waver_are_never_worth_a_write() {
 
 #[test]
 fn a_tree_near_its_limit_is_a_condition_until_there_is_room() {
-    let cluster = cluster("");
-    let (desired, mut world) = (desired(&cluster), at_rest(&cluster));
+    let spec = valid("");
+    let (desired, mut world) = (desired(&spec), at_rest(&spec));
     let mut status = ZooKeeperEnsembleStatus::default();
     for (mib, reason) in [
         (79, None),
@@ -317,9 +309,9 @@ fn a_tree_near_its_limit_is_a_condition_until_there_is_room() {
         for member in world.members.values_mut() {
             member.answer.as_mut().unwrap().usage = usage;
         }
-        let plan = plan(&cluster, &desired, &world);
+        let plan = plan(&spec, &desired, &world);
         status = compute(
-            &cluster,
+            &spec,
             &desired,
             &world,
             &plan,
@@ -338,8 +330,8 @@ fn a_tree_near_its_limit_is_a_condition_until_there_is_room() {
 
 #[test]
 fn a_pod_without_a_memory_limit_is_a_condition() {
-    let cluster = cluster("");
-    let (desired, mut world) = (desired(&cluster), at_rest(&cluster));
+    let spec = valid("");
+    let (desired, mut world) = (desired(&spec), at_rest(&spec));
     let (mut status, now) = (ZooKeeperEnsembleStatus::default(), Timestamp::UNIX_EPOCH);
     for (has_no_memory_limit, node, is_told) in [
         (true, None, false),
@@ -352,8 +344,8 @@ fn a_pod_without_a_memory_limit_is_a_condition() {
             has_no_memory_limit,
             ..Usage::default()
         });
-        let plan = plan(&cluster, &desired, &world);
-        status = compute(&cluster, &desired, &world, &plan, &status, None, now);
+        let plan = plan(&spec, &desired, &world);
+        status = compute(&spec, &desired, &world, &plan, &status, None, now);
         let condition = status.condition("MemoryUnlimited", "True");
         assert_eq!(condition.is_some(), is_told);
     }

@@ -3,13 +3,13 @@
 use operator::certificates::read_site_secret;
 use operator::crd::ZooKeeperEnsembleStatus;
 use operator::resolve::resume;
-use operator::wanted::cluster::Cluster;
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::{parse, validate};
 use serde_json::json;
 
 use crate::api_model::sites::secret_of;
 
-fn site(more: &str) -> Result<Cluster, String> {
+fn site(more: &str) -> Result<ValidSpec, String> {
     let manifest = format!(
         "{{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {{name: demo}}, spec: {{follow: {{secretName: it}}, {more}}}}}"
     );

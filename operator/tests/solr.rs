@@ -2,12 +2,12 @@
 
 use operator::crd::spec::Retention;
 use operator::plan::carry_out;
-use operator::wanted::cluster::RoleSpec;
 use operator::wanted::desired::desired;
 use operator::wanted::solr::{ensemble_name, translate};
+use operator::wanted::valid_spec::RoleSpec;
 use serde_json::{Value, json};
 
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 
 const NAME: &str = "books-solrcloud-zookeeper";
 
@@ -15,10 +15,7 @@ const NAME: &str = "books-solrcloud-zookeeper";
 fn voters(theirs: &Value) -> (RoleSpec, Vec<String>) {
     let translation = translate(NAME, theirs);
     let spec = translation.spec.to_string();
-    (
-        cluster(&spec[1..spec.len() - 1]).voters,
-        translation.ignored,
-    )
+    (valid(&spec[1..spec.len() - 1]).voters, translation.ignored)
 }
 
 #[test]
@@ -50,12 +47,12 @@ fn the_defaults_of_solrs_operator_give_a_valid_ensemble() {
 /// `/zookeeper/config`.
 #[test]
 fn the_membership_lists_the_hosts_of_solrs_connect_string() {
-    let mut world = at_rest(&cluster(""));
+    let mut world = at_rest(&valid(""));
     for (id, member) in &mut world.members {
         member.address.client_host = Some(format!("demo-{id}.ns.svc.cluster.local"));
     }
     let spec = translate(NAME, &json!({})).spec;
-    let solr = cluster(&format!("aliases: {}", spec["aliases"]));
+    let solr = valid(&format!("aliases: {}", spec["aliases"]));
     carry_out(&solr, &desired(&solr), &mut world);
     let listed = world.committed.unwrap().servers.into_values();
     assert_eq!(

@@ -14,11 +14,11 @@ use operator::wanted::desired::desired;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
-use crate::demo::cluster;
+use crate::demo::valid;
 
 /// An ensemble as `from` describes it, in pods that the kubelet finds ready.
 fn at_rest(from: &str) -> Observed {
-    let mut world = crate::demo::at_rest(&cluster(from));
+    let mut world = crate::demo::at_rest(&valid(from));
     for member in world.members.values_mut() {
         member.pod.ready = Some(true);
     }
@@ -27,7 +27,7 @@ fn at_rest(from: &str) -> Observed {
 
 /// The plan when the manifest asks for `to`.
 fn said(world: &Observed, to: &str) -> String {
-    let to = cluster(to);
+    let to = valid(to);
     next(&to, &desired(&to), world).to_string()
 }
 
@@ -242,7 +242,7 @@ async fn a_follower_whose_disk_is_full_is_no_spare_voter() {
     answers(&mut world, 2, full).await;
     // Without member 1 nothing could be committed.
     assert_eq!(said(&world, CHANGED), "restart member 2");
-    let to = cluster(CHANGED);
+    let to = valid(CHANGED);
     let blocked_by = plan(&to, &desired(&to), &world).blocked_by;
     assert!(blocked_by[0].starts_with("member 2: its disk is full or hangs"));
 }
@@ -290,7 +290,7 @@ fn an_operator_that_reaches_nobody_says_so() {
     let mut world = at_rest("");
     (1..=3).for_each(|id| member(&mut world, id).answer = None);
     world.committed = None;
-    let to = cluster(CHANGED);
+    let to = valid(CHANGED);
     let plan = plan(&to, &desired(&to), &world).to_string();
     assert!(plan.contains("does not answer the operator"), "{plan}");
 }
@@ -308,7 +308,7 @@ fn copies_from_a_backup_do_not_start_on_the_word_of_a_leader_without_a_quorum() 
     // Member 3 has not noticed yet that it is alone. The copies could elect one of themselves,
     // without the latest writes.
     restore(&mut world, 2);
-    let to = cluster("");
+    let to = valid("");
     assert_eq!(next(&to, &desired(&to), &world).next, None);
 }
 
@@ -332,7 +332,7 @@ fn a_leader_of_long_ago_lets_no_voter_be_written_off() {
     let away = member(&mut world, 4);
     away.role = Role::Voter;
     away.unrecoverable = Some(Unrecoverable::NodeLost("its node n4".into()));
-    let to = cluster("repair: {afterNodeLost: 10m}");
+    let to = valid("repair: {afterNodeLost: 10m}");
     assert_eq!(next(&to, &desired(&to), &world).next, None);
 }
 
@@ -350,7 +350,7 @@ fn a_voter_whose_promotion_was_not_heard_is_not_taken_for_an_observer() {
             words: "its node is not ready".into(),
         });
     }
-    let to = cluster("voters: {replicas: 5}, config: {tickTime: 3000}");
+    let to = valid("voters: {replicas: 5}, config: {tickTime: 3000}");
     for instance in [Instance::Running, Instance::Failed] {
         member(&mut world, 4).instance = instance;
         assert_eq!(next(&to, &desired(&to), &world).next, None);
@@ -411,7 +411,7 @@ fn an_observer_learns_the_password_though_the_only_voter_is_called_not_ready() {
 #[test]
 fn the_only_voter_is_not_restarted_for_a_lost_file_while_its_node_is_not_heard() {
     // It still serves, and its ConfigMap can be written again without a restart.
-    let to = cluster("voters: {replicas: 1}");
+    let to = valid("voters: {replicas: 1}");
     let mut world = at_rest("voters: {replicas: 1}");
     dies(&mut world, 1);
     world.remembered = world.committed.take();
@@ -441,7 +441,7 @@ fn a_silent_voter_is_not_restarted_because_a_deposed_leader_calls_it_an_observer
     (promoted.pod.ready, promoted.template_hash) = (Some(false), Some("wrong".into()));
     // Or the Secret was lost, and a retry of the promotion was rejected.
     (1..=4).for_each(|id| member(&mut world, id).old_password = true);
-    let to = cluster("voters: {replicas: 5}");
+    let to = valid("voters: {replicas: 5}");
     let steps = [unready, world].map(|world| next(&to, &desired(&to), &world).next);
     assert_eq!(steps, [None, None]);
 }
@@ -479,7 +479,7 @@ async fn a_follower_of_a_silent_new_leader_does_not_confirm_the_deposed_one() {
     answers(&mut world, 1, NEW_FOLLOWER).await;
     dies(&mut world, 2);
     member(&mut world, 2).instance = Instance::Failed;
-    let to = cluster(CHANGED);
+    let to = valid(CHANGED);
     assert_eq!(next(&to, &desired(&to), &world).next, None);
 }
 
@@ -548,13 +548,4 @@ async fn an_answer_that_is_cut_short_hides_no_new_epoch() {
     no_part_allows(&mut world, 1, &newer, CHANGED, "start member 2").await;
     answers(&mut world, 1, &srvr("follower", |_| ())).await;
     check(&world, CHANGED, expect!["start member 2"]);
-}
-
-#[tokio::test]
-async fn an_older_server_that_reports_no_epoch_can_be_updated() {
-    let mut world = at_rest("");
-    let version = "3.9.5-zookeeper-node-0.1.0, built on 2026-11-24 00:00 UTC";
-    let old = format!("Zookeeper version: {version}\nZxid: 0x100000000\nMode: follower\n");
-    answers(&mut world, 2, &old).await;
-    check(&world, CHANGED, expect!["restart member 1"]);
 }

@@ -7,10 +7,10 @@ use operator::membership::ServerId;
 use operator::observed::{Instance, Observed, Trouble, TroubleKind};
 use operator::plan::plan;
 use operator::status::{blocked, compute, worth_writing};
-use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
+use operator::wanted::valid_spec::ValidSpec;
 
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 use operator::advice::{Advice, Cause, Remedy};
 
 fn start() -> Timestamp {
@@ -22,15 +22,15 @@ fn after(seconds: i64) -> Timestamp {
 }
 
 fn status_of(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     world: &Observed,
     previous: &ZooKeeperEnsembleStatus,
     error: Option<&str>,
     now: Timestamp,
 ) -> ZooKeeperEnsembleStatus {
-    let desired = desired(cluster);
-    let plan = plan(cluster, &desired, world);
-    compute(cluster, &desired, world, &plan, previous, error, now)
+    let desired = desired(spec);
+    let plan = plan(spec, &desired, world);
+    compute(spec, &desired, world, &plan, previous, error, now)
 }
 
 fn words(status: &ZooKeeperEnsembleStatus) -> String {
@@ -62,8 +62,8 @@ fn bad_image(world: &mut Observed) {
 
 #[test]
 fn at_rest_every_condition_is_as_it_should_be() {
-    let cluster = cluster("");
-    let status = status_of(&cluster, &at_rest(&cluster), &new(), None, start());
+    let spec = valid("");
+    let status = status_of(&spec, &at_rest(&spec), &new(), None, start());
     check(
         &status,
         expect![[r#"
@@ -80,10 +80,10 @@ fn at_rest_every_condition_is_as_it_should_be() {
 
 #[test]
 fn a_member_in_trouble_is_named_with_what_helps_and_stalls_after_a_while() {
-    let cluster = cluster("");
-    let mut world = at_rest(&cluster);
+    let spec = valid("");
+    let mut world = at_rest(&spec);
     bad_image(&mut world);
-    let first = status_of(&cluster, &world, &new(), None, start());
+    let first = status_of(&spec, &world, &new(), None, start());
     check(
         &first,
         expect![[r#"
@@ -101,7 +101,7 @@ fn a_member_in_trouble_is_named_with_what_helps_and_stalls_after_a_while() {
         Some("the image nope cannot be pulled; correct spec.image")
     );
     assert_eq!(first.plan.blocked_by.len(), 1);
-    let later = status_of(&cluster, &world, &first, None, after(31));
+    let later = status_of(&spec, &world, &first, None, after(31));
     let stalled = later
         .conditions
         .iter()
@@ -115,12 +115,12 @@ fn a_member_in_trouble_is_named_with_what_helps_and_stalls_after_a_while() {
 
 #[test]
 fn errors_say_whose_turn_it_is() {
-    let cluster = cluster("observers: {replicas: 1}");
-    let mut world = at_rest(&cluster);
+    let spec = valid("observers: {replicas: 1}");
+    let mut world = at_rest(&spec);
     world.members.get_mut(&ServerId(4)).unwrap().instance = Instance::Stopped;
     let reason = |error: &str| {
-        let first = status_of(&cluster, &world, &new(), Some(error), start());
-        let later = status_of(&cluster, &world, &first, Some(error), after(200));
+        let first = status_of(&spec, &world, &new(), Some(error), start());
+        let later = status_of(&spec, &world, &first, Some(error), after(200));
         let stalled = later
             .conditions
             .into_iter()
@@ -144,8 +144,8 @@ fn errors_say_whose_turn_it_is() {
         .servers
         .remove(&ServerId(4));
     world.members.get_mut(&ServerId(4)).unwrap().instance = Instance::New;
-    let first = status_of(&cluster, &world, &new(), Some("refused"), start());
-    let later = status_of(&cluster, &world, &first, Some("refused"), after(200));
+    let first = status_of(&spec, &world, &new(), Some("refused"), start());
+    let later = status_of(&spec, &world, &first, Some("refused"), after(200));
     assert!(
         words(&later).contains("Stalled=True ReconfigRejected"),
         "{}",
@@ -155,8 +155,8 @@ fn errors_say_whose_turn_it_is() {
 
 #[test]
 fn a_pause_is_said_and_nothing_is_done() {
-    let paused = cluster("updatePolicy: {pause: true}, config: {tickTime: 3000}");
-    let world = at_rest(&cluster(""));
+    let paused = valid("updatePolicy: {pause: true}, config: {tickTime: 3000}");
+    let world = at_rest(&valid(""));
     let status = status_of(&paused, &world, &new(), None, start());
     check(
         &status,
@@ -172,34 +172,34 @@ fn a_pause_is_said_and_nothing_is_done() {
     );
     assert_eq!(status.plan.next, None);
     assert_eq!(status.operation, None);
-    let rest = cluster("updatePolicy: {pause: true}");
-    let status = status_of(&rest, &at_rest(&cluster("")), &new(), None, start());
+    let rest = valid("updatePolicy: {pause: true}");
+    let status = status_of(&rest, &at_rest(&valid("")), &new(), None, start());
     assert!(words(&status).contains("Ready=True"), "{}", words(&status));
 }
 
 #[test]
 fn the_first_members_are_on_record_before_they_are_made() {
-    let cluster = cluster("observers: {replicas: 1}");
-    let status = status_of(&cluster, &Observed::default(), &new(), None, start());
+    let spec = valid("observers: {replicas: 1}");
+    let status = status_of(&spec, &Observed::default(), &new(), None, start());
     let initial = status.initial.clone().unwrap();
     assert_eq!(
         (initial.voters, initial.observers),
         (vec![1, 2, 3], vec![4])
     );
     // It never changes, whatever the manifest says later.
-    let later = status_of(&super_sized(), &at_rest(&cluster), &status, None, after(9));
+    let later = status_of(&super_sized(), &at_rest(&spec), &status, None, after(9));
     assert_eq!(later.initial, status.initial);
     assert_eq!(later.membership.unwrap().voters, [1, 2, 3]);
 }
 
-fn super_sized() -> Cluster {
-    cluster("voters: {replicas: 5}, observers: {replicas: 1}")
+fn super_sized() -> ValidSpec {
+    valid("voters: {replicas: 5}, observers: {replicas: 1}")
 }
 
 #[test]
 fn a_refused_spec_keeps_what_is_known_of_the_members() {
-    let cluster = cluster("");
-    let before = status_of(&cluster, &at_rest(&cluster), &new(), None, start());
+    let spec = valid("");
+    let before = status_of(&spec, &at_rest(&spec), &new(), None, start());
     let status = blocked(
         &before,
         Some(7),
@@ -236,33 +236,33 @@ fn a_refused_spec_keeps_what_is_known_of_the_members() {
 
 #[test]
 fn progress_alone_is_not_worth_a_write_each_time() {
-    let cluster = cluster("");
-    let mut world = at_rest(&cluster);
-    let old = status_of(&cluster, &world, &new(), None, start());
+    let spec = valid("");
+    let mut world = at_rest(&spec);
+    let old = status_of(&spec, &world, &new(), None, start());
     for member in world.members.values_mut() {
         member.answer.as_mut().unwrap().zxid += 7;
     }
-    let soon = status_of(&cluster, &world, &old, None, after(29));
+    let soon = status_of(&spec, &world, &old, None, after(29));
     assert!(!worth_writing(&old, &soon, after(29)));
-    let later = status_of(&cluster, &world, &old, None, after(30));
+    let later = status_of(&spec, &world, &old, None, after(30));
     assert!(worth_writing(&old, &later, after(30)));
     // If nothing has changed it is never written.
-    let same = status_of(&cluster, &world, &later, None, after(900));
+    let same = status_of(&spec, &world, &later, None, after(900));
     assert!(!worth_writing(&later, &same, after(900)));
     bad_image(&mut world);
-    let bad = status_of(&cluster, &world, &old, None, after(1));
+    let bad = status_of(&spec, &world, &old, None, after(1));
     assert!(worth_writing(&old, &bad, after(1)));
 }
 
 #[test]
 fn a_quorum_without_a_ready_pod_is_not_available() {
-    let cluster = cluster("");
-    let mut world = at_rest(&cluster);
+    let spec = valid("");
+    let mut world = at_rest(&spec);
     world
         .members
         .values_mut()
         .for_each(|it| it.pod.ready = Some(false));
-    let status = status_of(&cluster, &world, &new(), None, start());
+    let status = status_of(&spec, &world, &new(), None, start());
     assert_eq!(
         status.condition("Available", "False").unwrap().reason,
         "NoReadyPod"
@@ -272,13 +272,13 @@ fn a_quorum_without_a_ready_pod_is_not_available() {
 
 #[test]
 fn a_member_that_falls_silent_is_unreachable_until_it_restarts() {
-    let cluster = cluster("");
-    let mut world = at_rest(&cluster);
-    let mut status = status_of(&cluster, &world, &new(), None, start());
+    let spec = valid("");
+    let mut world = at_rest(&spec);
+    let mut status = status_of(&spec, &world, &new(), None, start());
     for (restarts, state) in [(0, "unreachable"), (0, "unreachable"), (1, "starting")] {
         let member = world.members.get_mut(&ServerId(2)).unwrap();
         (member.answer, member.pod.restarts, member.pod.server_ready) = (None, restarts, false);
-        status = status_of(&cluster, &world, &status, None, start());
+        status = status_of(&spec, &world, &status, None, start());
         assert_eq!(status.members[1].state, state);
         assert_eq!(
             words(&status).contains("member 2 is unreachable"),
@@ -289,16 +289,16 @@ fn a_member_that_falls_silent_is_unreachable_until_it_restarts() {
 
 #[test]
 fn a_suspension_notices_a_last_upload_that_hangs() {
-    let mut cluster = cluster("backup: {url: 's3://bucket'}");
-    let (mut world, mut status) = (at_rest(&cluster), new());
-    cluster.suspended = true;
+    let mut spec = valid("backup: {url: 's3://bucket'}");
+    let (mut world, mut status) = (at_rest(&spec), new());
+    spec.suspended = true;
     for (seconds, runs, reason) in [
         (0, true, "Suspended"),
         (17, true, "SuspendedBehind"),
         (30, false, "SuspendedBehind"),
     ] {
         world.backup.shipper = runs.then(Default::default);
-        status = status_of(&cluster, &world, &status, None, after(seconds));
+        status = status_of(&spec, &world, &status, None, after(seconds));
         assert_eq!(
             status.condition("BackedUp", "False").unwrap().reason,
             reason
@@ -308,14 +308,14 @@ fn a_suspension_notices_a_last_upload_that_hangs() {
 
 #[test]
 fn steps_that_succeed_without_an_effect_stall() {
-    let cluster = cluster("");
+    let spec = valid("");
     // Members that are stopped again at every look: one alone, and two in turn.
     for (ids, limit_s) in [([1, 1], 120), ([1, 2], 600)] {
         let mut status = new();
         for (seconds, id) in (0..=limit_s + 100).step_by(50).zip(ids.into_iter().cycle()) {
-            let mut world = at_rest(&cluster);
+            let mut world = at_rest(&spec);
             world.members.get_mut(&ServerId(id)).unwrap().instance = Instance::Stopped;
-            status = status_of(&cluster, &world, &status, None, after(seconds));
+            status = status_of(&spec, &world, &status, None, after(seconds));
             assert!(seconds > limit_s || status.condition("Stalled", "False").is_some());
         }
         let stalled = status.condition("Stalled", "True").unwrap();

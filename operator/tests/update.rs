@@ -3,17 +3,17 @@
 use expect_test::{Expect, expect};
 use operator::observed::{Observed, UpdateSlot};
 use operator::plan::{carry_out, plan};
-use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::{parse, validate};
 
 /// An ensemble managed by an operator of this release.
-fn cluster(spec: &str, image: &str) -> Cluster {
+fn valid(spec: &str, image: &str) -> ValidSpec {
     let text = format!(
         "{{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {{name: demo}}, spec: {{{spec}}}}}"
     );
     let ensemble = parse(&text).unwrap();
-    Cluster {
+    ValidSpec {
         release_image: Some(image.into()),
         ..validate(&ensemble).unwrap()
     }
@@ -21,7 +21,7 @@ fn cluster(spec: &str, image: &str) -> Cluster {
 
 /// A new release of the operator, while another ensemble is being updated to it.
 fn check_update(from: &str, to: &str, expected: Expect) {
-    let (from, to) = (cluster(from, "node:1"), cluster(to, "node:2"));
+    let (from, to) = (valid(from, "node:1"), valid(to, "node:2"));
     let mut world = Observed::default();
     carry_out(&from, &desired(&from), &mut world);
     world.turn = UpdateSlot::Behind(vec!["ns/other".into()]);

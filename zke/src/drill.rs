@@ -13,8 +13,8 @@ use kube::ResourceExt;
 use node_backup::Point;
 use node_client::Zxid;
 use operator_model::crd::ZooKeeperEnsembleStatus;
-use operator_model::wanted::cluster::Cluster;
 use operator_model::wanted::drill;
+use operator_model::wanted::valid_spec::ValidSpec;
 use operator_model::wanted::validate::validate;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
@@ -225,7 +225,7 @@ impl Loss {
     }
 }
 
-fn backup_url(place: &Place, cluster: &Cluster) -> Result<String> {
+fn backup_url(place: &Place, cluster: &ValidSpec) -> Result<String> {
     let Some(backup) = &cluster.backup else {
         bail!(Exit::NotFound.because(format!("{} has no backup; add spec.backup", cluster.name)));
     };

@@ -7,12 +7,14 @@
 use std::borrow::Cow;
 use std::fmt::{self, Display, Write as _};
 use std::io::{self, IsTerminal, Write};
+use std::sync::LazyLock;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use bytesize::ByteSize;
+use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use node_backup::Step;
 use rustyline::error::ReadlineError;
 use rustyline::{Behavior, Config, DefaultEditor};
@@ -69,15 +71,14 @@ impl Output {
                 )
             );
         }
-        let _screen = screen();
         // The line editor asks on the terminal even if the output is redirected, and sees Ctrl-C
         // while the shell catches the signal.
         let config = Config::builder().behavior(Behavior::PreferTerm).build();
-        let answer =
-            match DefaultEditor::with_config(config)?.readline(&format!("{} ", safe(question))) {
-                Err(ReadlineError::Interrupted | ReadlineError::Eof) => String::new(),
-                answer => answer.context("cannot read the answer")?,
-            };
+        let mut editor = DefaultEditor::with_config(config)?;
+        let answer = match SCREEN.suspend(|| editor.readline(&format!("{} ", safe(question)))) {
+            Err(ReadlineError::Interrupted | ReadlineError::Eof) => String::new(),
+            answer => answer.context("cannot read the answer")?,
+        };
         if !answers
             .iter()
             .any(|it| it.eq_ignore_ascii_case(answer.trim()))
@@ -157,8 +158,8 @@ pub(crate) fn table(header: &[&str], rows: impl IntoIterator<Item = Vec<String>>
 
 /// Writes bytes to stdout as they are.
 pub(crate) fn raw(bytes: &[u8]) -> Result<()> {
-    let (_screen, mut out) = (screen(), io::stdout().lock());
-    match out.write_all(bytes).and_then(|()| out.flush()) {
+    let mut out = io::stdout();
+    match SCREEN.suspend(|| out.write_all(bytes).and_then(|()| out.flush())) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
             bail!(Exit::ClosedPipe.because(""))
         }
@@ -168,8 +169,9 @@ pub(crate) fn raw(bytes: &[u8]) -> Result<()> {
 
 /// Prints one line to stderr.
 pub(crate) fn note(text: impl Display) {
-    let _screen = screen();
-    to_stderr(&format!("{}\n", safe(&text.to_string())));
+    let line = format!("{}\n", safe(&text.to_string()));
+    // If stderr is closed, there is no place to say so.
+    let _ = SCREEN.suspend(|| io::stderr().write_all(line.as_bytes()));
 }
 
 pub(crate) fn warn(text: impl Display) {
@@ -242,96 +244,61 @@ pub(crate) fn count(number: usize, noun: &str) -> String {
 
 /// A size for people.
 pub(crate) fn size(bytes: u64) -> String {
-    match bytes.max(1).ilog(1024).min(4) {
-        0 => format!("{bytes} B"),
-        power => format!(
-            "{:.1} {}iB",
-            bytes as f64 / 1024_u64.pow(power) as f64,
-            ["K", "M", "G", "T"][power as usize - 1]
-        ),
-    }
+    ByteSize(bytes).display().iec().to_string()
 }
 
 /// Shows the current step of work that takes more than two seconds, until it is dropped.
 pub(crate) struct Progress {
-    text: Arc<Mutex<String>>,
-    painter: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
+    bar: ProgressBar,
+    _stop: mpsc::Sender<()>,
 }
 
 impl Progress {
     pub(crate) fn start(text: impl Display) -> Self {
-        let (text, (stop, stopped)) = (Arc::new(Mutex::new(text.to_string())), mpsc::channel());
-        let shared = text.clone();
-        let painter = thread::spawn(move || {
-            let (began, mut pause) = (Instant::now(), Duration::from_secs(2));
+        let style = ProgressStyle::with_template("{elapsed} {wide_msg}").expect("a valid template");
+        let (bar, (_stop, stopped)) = (ProgressBar::hidden().with_style(style), mpsc::channel());
+        let progress = Self {
+            bar: bar.clone(),
+            _stop,
+        };
+        progress.set(text);
+        thread::spawn(move || {
+            let mut pause = Duration::from_secs(2);
             while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
-                let text = format!("{} ({} s)", safe(&lock(&shared)), began.elapsed().as_secs());
-                pause = paint(&text);
+                if !SCREEN.is_hidden() {
+                    return SCREEN
+                        .add(bar)
+                        .enable_steady_tick(Duration::from_millis(200));
+                }
+                // A log file gets whole lines, and few.
+                note(format!("{} ({} s)", bar.message(), bar.elapsed().as_secs()));
+                pause = Duration::from_secs(10);
             }
-            drop(screen());
         });
-        Self {
-            text,
-            painter: Some((stop, painter)),
-        }
+        progress
     }
 
     pub(crate) fn set(&self, text: impl Display) {
-        *lock(&self.text) = text.to_string();
+        self.bar.set_message(safe(&text.to_string()).into_owned());
     }
 
     /// A receiver for the steps of reading and writing snapshots and logs.
     pub(crate) fn steps(&self) -> node_backup::Progress {
-        let text = self.text.clone();
+        let bar = self.bar.clone();
         node_backup::Progress::new(move |step, done| {
-            *lock(&text) = match step {
+            bar.set_message(match step {
                 Step::ReadSnapshot => format!("reading a snapshot: {}", size(done)),
                 Step::ReadLog => format!("reading the log: {done} transactions"),
                 Step::WriteSnapshot => format!("writing a snapshot: {}", size(done)),
-            }
+            });
         })
     }
 }
 
 impl Drop for Progress {
     fn drop(&mut self) {
-        if let Some((stop, painter)) = self.painter.take() {
-            drop(stop);
-            painter.join().expect("painting does not panic");
-        }
+        self.bar.finish_and_clear();
     }
-}
-
-/// Shows progress, and returns the time until the next line. A terminal gets one line that does not
-/// wrap.
-fn paint(text: &str) -> Duration {
-    let mut is_painted = screen();
-    *is_painted = io::stderr().is_terminal();
-    if *is_painted {
-        to_stderr(&format!("\x1b[?7l{text}\x1b[?7h"));
-        return Duration::from_millis(200);
-    }
-    to_stderr(&format!("{text}\n"));
-    Duration::from_secs(10)
-}
-
-/// Wipes the line of progress, and keeps it away while the guard lives.
-fn screen() -> MutexGuard<'static, bool> {
-    static IS_PAINTED: Mutex<bool> = Mutex::new(false);
-    let mut is_painted = lock(&IS_PAINTED);
-    if std::mem::take(&mut *is_painted) {
-        to_stderr("\r\x1b[K");
-    }
-    is_painted
-}
-
-fn to_stderr(text: &str) {
-    // If stderr is closed, there is no place to say so.
-    let _ = io::stderr().write_all(text.as_bytes());
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Replaces control characters, and those that turn the direction of writing.
@@ -349,5 +316,8 @@ fn escape(text: &str, spell: fn(char) -> String) -> Cow<'_, str> {
     }
     escaped.into()
 }
+
+/// The lines of progress on a terminal. Whoever else writes there suspends them.
+static SCREEN: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
 const BUFFER_BYTES: usize = 32 << 10;

@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 use jiff::{Span, SpanRelativeTo, Timestamp, Zoned, civil};
 use node_backup::Point;
 use node_client::Zxid;
-use operator_model::time::{UTC, exact};
+use operator_model::time::exact;
 
 use crate::output::Exit;
 
@@ -61,9 +61,7 @@ pub(crate) fn zxid(text: &str) -> Result<Zxid> {
 }
 
 fn time(now: &Zoned, text: &str) -> Result<Timestamp> {
-    if let Some((clock, zone)) = text.rsplit_once(' ')
-        && UTC.contains(&zone)
-    {
+    if let Some(clock) = text.strip_suffix(" UTC") {
         return time(&now.with_time_zone(TimeZone::UTC), clock);
     }
     let local = if let Ok(local) = text.parse::<civil::DateTime>() {

@@ -1,7 +1,4 @@
 //! `backup`, `check`, `seed` and `ship`, with a folder as the bucket.
-
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use expect_test::expect;
@@ -31,10 +28,10 @@ impl Shipping {
     }
 
     pub(crate) fn get(&self, route: &str) -> String {
-        let (mut socket, mut answer) = (TcpStream::connect(&self.address).unwrap(), String::new());
-        write!(socket, "GET {route} HTTP/1.0\r\n\r\n").unwrap();
-        socket.read_to_string(&mut answer).unwrap();
-        answer.split_once("\r\n\r\n").unwrap().1.into()
+        let request = ureq::get(format!("http://{}{route}", self.address));
+        let request = request.config().proxy(None).http_status_as_error(false);
+        let mut answer = request.build().call().unwrap();
+        answer.body_mut().read_to_string().unwrap()
     }
 
     #[track_caller]

@@ -13,7 +13,6 @@ mod import;
 mod kubernetes;
 mod login;
 mod move_in;
-mod offered;
 mod reading;
 mod terminal;
 mod top;

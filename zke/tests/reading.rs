@@ -220,16 +220,19 @@ fn times_are_read_in_the_local_zone() {
         "2020-01-31 13:00:00 UTC",
         "2020-01-31T13:00 UTC",
         "2020-01-31 14:00 +0100",
-        "2020-01-31 14:00:00 +0100 CET",
-        "Fri, 31 Jan 2020 14:00:00 +0100",
-        "Fri Jan 31 13:00:00 UTC 2020",
         "1580475600",
-        "@1580475600.000",
+        "1580475600.000",
         "1580475600000",
     ] {
         assert!(meant(text).contains("2020-01-31T13:00:00Z"), "{text}");
     }
-    assert!(meant("2020-01-31 14:00 EST").contains("write a zxid or time"));
+    for text in [
+        "2020-01-31 14:00 EST",
+        "Fri, 31 Jan 2020 14:00:00 +0100",
+        "Fri Jan 31 13:00:00 UTC 2020",
+    ] {
+        assert!(meant(text).contains("write a zxid or time"), "{text}");
+    }
     assert!(meant("4294967298").contains("written in hex"));
     for hours in [1, 23] {
         let then = now - jiff::SignedDuration::from_hours(hours);

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Source, code};
+use syn::visit::{self, Visit};
+
+use crate::Source;
 
 /// The path of a module within its crate, such as `["storage", "marks"]`. The crate itself is `[]`.
 pub type Module = Vec<String>;
@@ -20,9 +22,8 @@ pub fn imports(sources: &[Source], folder: &str) -> Imports {
         .collect();
     let modules: BTreeSet<Module> = files.keys().cloned().collect();
     let used_by = |(module, source): (&Module, &&Source)| {
-        let text: Vec<&str> = code(&source.text).map(|(_, line)| line).collect();
-        let text = text.join("\n");
-        let text = text.split("#[cfg(test)]\nmod tests").next().unwrap_or("");
+        let mut paths = Paths::default();
+        paths.visit_file(&syn::parse_file(&source.text).expect("the sources compile"));
         let mut used: BTreeSet<Module> = modules
             .iter()
             .filter(|child| {
@@ -33,9 +34,10 @@ pub fn imports(sources: &[Source], folder: &str) -> Imports {
             .cloned()
             .collect();
         used.extend(
-            paths(text)
-                .into_iter()
-                .filter_map(|path| resolve(&path, module, &modules)),
+            paths
+                .found
+                .iter()
+                .filter_map(|path| resolve(path, module, &modules)),
         );
         used.retain(|other| !module.starts_with(other));
         (module.clone(), used)
@@ -57,47 +59,55 @@ fn module_of(path: &str) -> Option<Module> {
     (!is_other && names.last().is_none_or(|name| name != "tests")).then_some(names)
 }
 
-/// All paths in a text that begin with `crate`, `super` or `self`. `crate::a::{b, c::d}` counts as
-/// two paths.
-fn paths(text: &str) -> Vec<String> {
-    let mut paths = Vec::new();
-    for root in ["crate::", "super::", "self::"] {
-        for (at, _) in text.match_indices(root) {
-            let before = text[..at].chars().next_back();
-            if !before.is_some_and(|c| c == '_' || c == ':' || c.is_alphanumeric()) {
-                expand("", &text[at..], &mut paths);
-            }
-        }
-    }
-    paths
+/// Collects the paths of a file. `use a::{b, c::d}` counts as two.
+#[derive(Default)]
+struct Paths {
+    prefix: Vec<String>,
+    found: Vec<Vec<String>>,
 }
 
-/// Parses the path or group of paths at the start of `text`, and adds `prefix` to each path.
-/// Returns the parsed length.
-fn expand(prefix: &str, text: &str, paths: &mut Vec<String>) -> usize {
-    let name = |c: char| c == '_' || c == ':' || c.is_alphanumeric();
-    let end = text.find(|c| !name(c)).unwrap_or(text.len());
-    let path = format!("{prefix}{}", &text[..end]);
-    if !path.ends_with("::") || !text[end..].starts_with('{') {
-        paths.push(path);
-        return end;
-    }
-    let mut at = end + 1;
-    while let Some(next) = text.get(at..).and_then(|rest| rest.chars().next()) {
-        match next {
-            '}' => return at + 1,
-            c if name(c) => at += expand(&path, &text[at..], paths),
-            c => at += c.len_utf8(),
+impl Visit<'_> for Paths {
+    fn visit_item_mod(&mut self, module: &syn::ItemMod) {
+        if module.ident != "tests" {
+            visit::visit_item_mod(self, module);
         }
     }
-    at
+
+    fn visit_path(&mut self, path: &syn::Path) {
+        let names = path
+            .segments
+            .iter()
+            .map(|segment| segment.ident.to_string());
+        self.found.push(names.collect());
+        visit::visit_path(self, path);
+    }
+
+    fn visit_use_tree(&mut self, tree: &syn::UseTree) {
+        match tree {
+            syn::UseTree::Path(path) => {
+                self.prefix.push(path.ident.to_string());
+                self.visit_use_tree(&path.tree);
+                self.prefix.pop();
+            }
+            syn::UseTree::Name(syn::UseName { ident })
+            | syn::UseTree::Rename(syn::UseRename { ident, .. }) => {
+                self.found
+                    .push([&self.prefix[..], &[ident.to_string()]].concat());
+            }
+            syn::UseTree::Glob(_) => self.found.push(self.prefix.clone()),
+            syn::UseTree::Group(group) => self.visit_use_group(group),
+        }
+    }
 }
 
 /// Resolves a path to a module: the longest prefix of the path that is a module.
-fn resolve(path: &str, from: &Module, modules: &BTreeSet<Module>) -> Option<Module> {
+fn resolve(path: &[String], from: &Module, modules: &BTreeSet<Module>) -> Option<Module> {
+    if !matches!(path.first()?.as_str(), "crate" | "super" | "self") {
+        return None;
+    }
     let mut found = from.clone();
-    for name in path.split("::") {
-        match name {
+    for name in path {
+        match name.as_str() {
             "crate" => found.clear(),
             "super" => drop(found.pop()),
             "self" => {}

@@ -1,21 +1,29 @@
-//! Finds the links and anchors of a Markdown page. It knows only the forms that this repository
-//! uses.
+//! Finds the links and anchors of a Markdown page.
 
 use std::collections::BTreeSet;
 
-/// The targets of all links and images, with their line numbers. Code has no links.
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+
+/// The targets of all links and images, with their line numbers.
 #[must_use]
 pub fn links(page: &str) -> Vec<(usize, String)> {
     let mut links = Vec::new();
-    for (number, line) in prose(page) {
-        let line: String = line.split('`').step_by(2).collect();
-        let defined = line.strip_prefix('[').and_then(|it| it.split_once("]: "));
-        let defined = defined.map(|(_, target)| target);
-        let targets = between(&line, "](", ')')
-            .chain(between(&line, " src=\"", '"'))
-            .chain(between(&line, " href=\"", '"'))
-            .chain(defined.filter(|target| !target.contains(' ')));
-        links.extend(targets.map(|target| (number, target.to_owned())));
+    for (event, range) in Parser::new_ext(page, Options::ENABLE_TABLES).into_offset_iter() {
+        let mut add = |target: &str| {
+            let line = 1 + page[..range.start].matches('\n').count();
+            links.push((line, target.to_owned()));
+        };
+        match event {
+            Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => {
+                add(&dest_url)
+            }
+            Event::Html(html) | Event::InlineHtml(html) => {
+                attributes(&html, " src=\"")
+                    .chain(attributes(&html, " href=\""))
+                    .for_each(add);
+            }
+            _ => {}
+        }
     }
     links
 }
@@ -23,18 +31,23 @@ pub fn links(page: &str) -> Vec<(usize, String)> {
 /// The anchors that GitHub makes of the headings, and those that are written as HTML.
 #[must_use]
 pub fn anchors(page: &str) -> BTreeSet<String> {
-    let mut anchors = BTreeSet::new();
-    for (_, line) in prose(page) {
-        let written = between(line, "<a id=\"", '"').chain(between(line, "<a name=\"", '"'));
-        anchors.extend(written.map(str::to_owned));
-        if line.starts_with('#') {
-            let first = anchor(line.trim_start_matches('#').trim());
-            let mut name = first.clone();
-            let mut repeats = 0;
-            while !anchors.insert(name) {
-                repeats += 1;
-                name = format!("{first}-{repeats}");
+    let (mut anchors, mut title) = (BTreeSet::new(), String::new());
+    for event in Parser::new_ext(page, Options::ENABLE_TABLES) {
+        match event {
+            Event::Start(Tag::Heading { .. }) => title.clear(),
+            Event::Text(text) | Event::Code(text) => title.push_str(&text),
+            Event::End(TagEnd::Heading(_)) => {
+                let first = anchor(&title);
+                let (mut name, mut repeats) = (first.clone(), 0);
+                while !anchors.insert(name) {
+                    repeats += 1;
+                    name = format!("{first}-{repeats}");
+                }
             }
+            Event::Html(html) | Event::InlineHtml(html) => {
+                anchors.extend(attributes(&html, "<a id=\"").map(str::to_owned));
+            }
+            _ => {}
         }
     }
     anchors
@@ -48,17 +61,7 @@ pub fn anchor(title: &str) -> String {
     anchor.replace(' ', "-")
 }
 
-/// The numbered lines outside of code blocks.
-fn prose(page: &str) -> impl Iterator<Item = (usize, &str)> {
-    let mut in_code = false;
-    (1..).zip(page.lines()).filter(move |(_, line)| {
-        let is_fence = line.trim_start().starts_with("```");
-        in_code ^= is_fence;
-        !in_code && !is_fence
-    })
-}
-
-fn between<'a>(line: &'a str, open: &'a str, close: char) -> impl Iterator<Item = &'a str> {
-    let rests = line.split(open).skip(1);
-    rests.filter_map(move |rest| Some(rest.split_once(close)?.0))
+fn attributes<'a>(html: &'a str, open: &'a str) -> impl Iterator<Item = &'a str> {
+    let rests = html.split(open).skip(1);
+    rests.filter_map(|rest| Some(rest.split_once('"')?.0))
 }

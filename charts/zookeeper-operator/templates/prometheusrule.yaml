@@ -2,7 +2,7 @@
 {{- with $values := .Values.monitoring.prometheusRule }}
 {{- if include "operator.hasRules" $ }}
 {{- $threshold := "([<>]=?) [0-9.]+$" }}
-{{- $alerts := include "operator.alertSettings" . | fromYaml }}
+{{- $alerts := .alerts | default dict }}
 {{- $unknown := deepCopy $alerts }}
 {{- $groups := list }}
 {{- range $path, $_ := $.Files.Glob (ternary "files/rules/*.yaml" "files/{rules,notices}/*.yaml" (not .plannedLeaderChanges)) }}
@@ -15,11 +15,7 @@
         {{- $_ := unset $unknown $rule.alert }}
         {{- $_ := mergeOverwrite $rule.labels $values.alertLabels (pick $own "severity") }}
         {{- $_ := mergeOverwrite $rule (pick $own "for") }}
-        {{- $_ := set $rule.annotations "runbook_url" (include "operator.runbook" (list $values $rule.alert)) }}
-        {{- with $own.window }}
-          {{- $_ := set $rule "expr" (include "operator.withWindow" (list $rule.expr .)) }}
-          {{- $_ := set $rule.annotations "description" (include "operator.withWindow" (list $rule.annotations.description .)) }}
-        {{- end }}
+        {{- $_ := set $rule.annotations "runbook_url" (printf "%s/%s.md" (trimSuffix "/" $values.runbookUrl) $rule.alert) }}
         {{- if hasKey $own "threshold" }}
           {{- if not (regexMatch $threshold $rule.expr) }}
             {{- fail (printf "monitoring.prometheusRule.alerts: %s has no threshold" $rule.alert) }}

@@ -17,7 +17,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Bytes, BytesMut};
 use clap::Parser;
-use node_client::{CreateMode, Frozen, op};
+use node_client::{CreateMode, op};
 use node_core::jute::Jute;
 use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
 use node_core::member::session::SessionTracker;
@@ -138,7 +138,7 @@ fn callgrind(name: &str, requests: u64, sampling: Sampling) -> Result<u64> {
 }
 
 fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
-    let create = |path: &str, mode: CreateMode| op::create(path, DATA, mode).thaw();
+    let create = |path: &str, mode: CreateMode| op::create(path, DATA, mode);
     let mut server = Server::new();
     server.write(
         OpCode::Create2,
@@ -151,8 +151,8 @@ fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
             &frame(&create(&key, CreateMode::Persistent)),
         )?;
         let request = match name {
-            "get" => op::get(&key).thaw(),
-            "set" => op::set(&key, DATA.to_vec(), Some(-1)).thaw(),
+            "get" => op::get(&key),
+            "set" => op::set(&key, DATA.to_vec(), Some(-1)),
             "create" => create("/bench/n-", CreateMode::PersistentSequential),
             _ => bail!("{name} is not one of {NAMES:?}"),
         };

@@ -55,7 +55,6 @@ pub(super) fn pose_as_servers(addresses: &[SocketAddr]) -> Result<String> {
         id: ServerId(id),
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
-        late_syncs: false,
         wants_master: false,
     };
     let observer = Packet::ObserverInfo {

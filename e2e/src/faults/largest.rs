@@ -2,8 +2,7 @@
 //! server's main loop, which serves everybody.
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
-use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -307,10 +306,5 @@ fn turns(addresses: &[SocketAddr]) -> Result<[u64; 4]> {
 }
 
 fn metrics(address: IpAddr) -> Result<String> {
-    let mut stream = TcpStream::connect((address, METRICS_PORT))?;
-    stream.set_read_timeout(Some(Duration::from_secs(5)))?;
-    write!(stream, "GET /metrics HTTP/1.0\r\n\r\n")?;
-    let mut text = String::new();
-    stream.read_to_string(&mut text)?;
-    Ok(text)
+    crate::http::get((address, METRICS_PORT).into(), "/metrics", &[])
 }

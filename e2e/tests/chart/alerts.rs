@@ -187,3 +187,19 @@ fn alerts_can_be_labelled_tuned_and_turned_off() -> Result<()> {
     ensure!(records.all(|rule| rule["labels"]["team"].is_null()));
     Ok(())
 }
+
+#[test]
+fn a_value_that_has_no_effect_is_refused() {
+    let with = |field| {
+        render(&format!(
+            "monitoring: {{prometheusRule: {{enabled: true, {field}}}}}"
+        ))
+    };
+    assert!(with("withoutLeader: {}").is_ok());
+    for field in [
+        "withoutLeader: {seconds: 30}",
+        "runbookUrl: 'https://guide.test/zk.md'",
+    ] {
+        assert!(with(field).is_err(), "{field}");
+    }
+}

@@ -3,7 +3,6 @@
 
 mod alerts;
 mod dashboards;
-mod earlier;
 mod matrix;
 mod mutants;
 mod render;

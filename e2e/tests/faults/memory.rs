@@ -14,7 +14,7 @@ use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word, wait_for};
 use e2e::zke::Zke;
 use e2e::{needs, tools};
-use node_client::{CreateMode, ErrorCode, Frozen, op};
+use node_client::{CreateMode, ErrorCode, op};
 use node_core::proto::client::{OpCode, Request as Op, SetWatches};
 use node_core::proto::data::{Acl, Id, Stat};
 use node_core::zxid::Zxid;
@@ -36,8 +36,7 @@ fn small_nodes_fill_the_memory_and_then_members_fail() -> Result<()> {
                 "/jobs/n",
                 vec![7; 100],
                 CreateMode::PersistentSequential
-            )
-            .thaw();
+            );
             200
         ]));
         let mut client = connect(ensemble.server(1).address())?;

@@ -6,8 +6,8 @@
 //!    snapshot while nodes change.
 //! 3. Every reserve has an end.
 //!
-//! `ZK_E2E_MEMORY_SEEDS=3..4` chooses the histories. `node/core/tests/room.rs` judges who gets the
-//! reserves.
+//! `ZK_E2E_MEMORY_SEEDS=3..4` chooses the histories. `node/core/tests/tree_memory.rs` judges who
+//! gets the reserves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -23,7 +23,7 @@ use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word, wait_for};
 use e2e::{needs, tools};
 use fastrand::Rng;
-use node_client::{CreateMode, ErrorCode, Frozen, op};
+use node_client::{CreateMode, ErrorCode, op};
 use node_core::budget::{Budget, RESERVES, Share, reserve};
 use node_core::proto::client::{OpCode, Request as Op, SetWatches};
 use node_core::proto::data::{Acl, Id};
@@ -313,8 +313,7 @@ impl World {
             let numbers = self.named..self.named + count;
             self.named = numbers.end;
             let creates = numbers.clone().map(|n| {
-                let mut create =
-                    op::create(&path(n), vec![7; bytes], CreateMode::Persistent).thaw();
+                let mut create = op::create(&path(n), vec![7; bytes], CreateMode::Persistent);
                 if let Op::Create(create) = &mut create {
                     create.acl = acl(n, entries).into();
                 }
@@ -328,7 +327,7 @@ impl World {
     }
 
     fn fill_with_locks(&mut self, bytes: usize) -> Result<()> {
-        let lock = op::create("/lock-", vec![7; bytes], CreateMode::EphemeralSequential).thaw();
+        let lock = op::create("/lock-", vec![7; bytes], CreateMode::EphemeralSequential);
         // A server that is away would pass for one that has no room for sessions.
         let running = self.ensemble.servers.iter().find(|it| it.pid().is_some());
         let address = running.context("no server runs")?.address();
@@ -350,7 +349,7 @@ impl World {
         for some in self.nodes.chunks_mut(batch(largest + more)) {
             let sets = some
                 .iter()
-                .map(|(n, bytes)| op::set(&path(*n), vec![8; bytes + more], None).thaw());
+                .map(|(n, bytes)| op::set(&path(*n), vec![8; bytes + more], None));
             if !succeeds(&mut client, sets)? {
                 break;
             }
@@ -436,9 +435,7 @@ impl World {
             .partition(|(at, _)| stays(*at));
         self.nodes.extend(kept.into_iter().map(|(_, node)| node));
         for some in doomed.chunks(500) {
-            let deletes = some
-                .iter()
-                .map(|(_, (n, _))| op::delete(&path(*n), None).thaw());
+            let deletes = some.iter().map(|(_, (n, _))| op::delete(&path(*n), None));
             ensure!(succeeds(&mut client, deletes)?, "a delete was refused");
         }
         for (at, owner) in std::mem::take(&mut self.owners).into_iter().enumerate() {
@@ -476,7 +473,7 @@ impl World {
         for some in self.nodes.rchunks(batch(self.largest())) {
             let sets = some
                 .iter()
-                .map(|(n, bytes)| op::set(&path(*n), vec![9; *bytes], None).thaw());
+                .map(|(n, bytes)| op::set(&path(*n), vec![9; *bytes], None));
             ensure!(
                 succeeds(&mut client, sets)?,
                 "data of the same size was refused"

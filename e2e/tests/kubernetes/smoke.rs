@@ -91,10 +91,5 @@ fn volume_grows_and_goes(namespace: &Namespace<'_>) -> Result<()> {
 
 /// Fetches a page from outside the cluster, through a forwarded port.
 fn get(forward: &Forward) -> Result<String> {
-    use std::io::{Read, Write};
-    let mut stream = std::net::TcpStream::connect(forward.address)?;
-    stream.write_all(b"GET /index.html HTTP/1.0\r\n\r\n")?;
-    let mut page = String::new();
-    stream.read_to_string(&mut page)?;
-    Ok(page)
+    e2e::http::get(forward.address, "/index.html", &[])
 }

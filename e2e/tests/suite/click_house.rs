@@ -16,7 +16,7 @@ use e2e::needs;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
 use e2e::{check, tools};
-use node_client::{CreateMode, ErrorCode, Frozen, op};
+use node_client::{CreateMode, ErrorCode, op};
 use node_core::proto::client::{OpCode, Request};
 
 /// The releases of `chdb-core`, with their parts of `work.py`. The older one sends every list as a
@@ -89,7 +89,7 @@ fn the_real_client_uses_each_operation_and_apache_has_the_same_tree() -> Result<
 }
 
 fn writes_are_refused_in_order(learner: SocketAddr) -> Result<()> {
-    let plain = op::create("/n", "", CreateMode::PersistentSequential).thaw();
+    let plain = op::create("/n", "", CreateMode::PersistentSequential);
     let remove = Request::RemoveRecursive {
         path: "/maps".into(),
         limit: -1,

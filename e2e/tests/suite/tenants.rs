@@ -4,7 +4,7 @@ use anyhow::Result;
 use e2e::check;
 use e2e::client::{self, Client};
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
-use node_client::{CreateMode, ErrorCode, Frozen, op};
+use node_client::{CreateMode, ErrorCode, op};
 use node_core::proto::client::multi::MultiResult;
 use node_core::proto::client::{OpCode, Request};
 use node_core::replica::acl::digest_id;
@@ -44,23 +44,17 @@ fn grants_and_quotas_hold_on_each_member_after_a_restart_and_a_snapshot() -> Res
         ),
         ("/zookeeper/quota/shop/zookeeper_stats", ""),
     ];
-    let nodes =
-        nodes.map(|(path, data)| op::create(path, data.to_owned(), CreateMode::Persistent).thaw());
+    let nodes = nodes.map(|(path, data)| op::create(path, data.to_owned(), CreateMode::Persistent));
     assert_eq!(
         codes(&mut log_in(&mut ensemble, 1, "super:test")?, &nodes)?,
         [OK; 6]
     );
     ensemble.kill_all()?;
     ensemble.start_all()?;
-    let next = |path: &str| op::create(path, "", CreateMode::EphemeralSequential).thaw();
+    let next = |path: &str| op::create(path, "", CreateMode::EphemeralSequential);
     for id in 1..=3 {
         let mut shop = log_in(&mut ensemble, id, "shop:secret")?;
-        let requests = [
-            next("/shop/"),
-            op::get("/shop").thaw(),
-            next("/n"),
-            op::get("/").thaw(),
-        ];
+        let requests = [next("/shop/"), op::get("/shop"), next("/n"), op::get("/")];
         assert_eq!(codes(&mut shop, &requests)?, [OK, OK, CLOSED, CLOSED]);
         assert_eq!(
             codes(&mut log_in(&mut ensemble, id, "shop:wrong")?, &requests)?,
@@ -81,14 +75,14 @@ fn only_a_client_that_has_read_the_flags_gets_errors_in_click_houses_form() -> R
     let mut ensemble =
         Ensemble::start(&Spec::new(Kind::Ours, 1, 0).setting("clickHouseExtensions=true"))?;
     let mut client = log_in(&mut ensemble, 1, "any:body")?;
-    let missing = client::Request::of(&Request::MultiRead(vec![op::get("/none").thaw()]));
+    let missing = client::Request::of(&Request::MultiRead(vec![op::get("/none")]));
     for result in [
         MultiResult::Error(ErrorCode::NO_NODE),
         MultiResult::Failed(OpCode::GetData, ErrorCode::NO_NODE),
     ] {
         assert_eq!(client.call(&missing)?.read::<Vec<MultiResult>>()?, [result]);
         assert_eq!(
-            codes(&mut client, &[op::get("/keeper/feature_flags").thaw()])?,
+            codes(&mut client, &[op::get("/keeper/feature_flags")])?,
             [OK]
         );
     }
@@ -108,7 +102,7 @@ fn without_the_setting_click_houses_operations_are_unknown() -> Result<()> {
         watch: false,
     };
     for (request, code) in [
-        (op::get("/keeper/feature_flags").thaw(), ErrorCode::NO_NODE),
+        (op::get("/keeper/feature_flags"), ErrorCode::NO_NODE),
         (
             Request::MultiRead(vec![exists]),
             ErrorCode::MARSHALLING_ERROR,

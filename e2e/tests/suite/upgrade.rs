@@ -1,4 +1,4 @@
-//! Upgrades from each earlier release while clients write, and takes upgrades back.
+//! Upgrades from the last release while clients write, and takes upgrades back.
 
 mod library;
 
@@ -12,76 +12,66 @@ use e2e::operator::{Operator, Status};
 use e2e::report::{millis, say};
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
 use e2e::writers::{Writers, stop_and_check};
-use e2e::{releases, tools};
+use e2e::{needs, releases, tools};
 
 #[test]
 fn servers_are_upgraded_one_by_one_and_can_go_back() -> Result<()> {
     let _alone = crate::alone("upgrades of three voters and an observer");
-    for release in releases::earlier()? {
-        let (old, new) = (
-            releases::programs(release)?.join("zookeeper-node"),
-            tools::node()?,
-        );
-        let mut ensemble = Ensemble::start(&Spec::new(Kind::Ours, 3, 1).binary(old.clone()))?;
-        let writers = Writers::start(&ensemble.addresses(), 8)?;
-        for (what, program, members) in [
-            ("half an upgrade", new, 2),
-            ("taking it back", &old, 2),
-            ("the upgrade", new, 4),
-            ("a whole rollback", &old, 4),
-        ] {
-            let (began, leader) = (Instant::now(), ensemble.wait_leader()?);
-            let epoch = ensemble.wait_server(leader)?.zxid >> 32;
-            let order = (1..=4).rev().filter(|id| *id != leader).chain([leader]);
-            for id in order.take(members) {
-                replace(&mut ensemble, id, program)?;
-                writers.wait_progress(200, MAX_WAIT)?;
-                visit_all(ensemble.server(id).address(), &ensemble.addresses())?;
-            }
-            let changes = (ensemble.wait_server(leader)?.zxid >> 32) - epoch;
-            let pause = millis(writers.acknowledged().longest_gap(began, Instant::now()));
-            say(format!(
-                "{release}, {what}: {changes} leader changes, the longest pause took {pause}"
-            ));
-            ensure!(changes == i64::from(members == 4));
+    needs::long()?;
+    let (old, new) = (
+        releases::programs(releases::LAST)?.join("zookeeper-node"),
+        tools::node()?,
+    );
+    let mut ensemble = Ensemble::start(&Spec::new(Kind::Ours, 3, 1).binary(old.clone()))?;
+    let writers = Writers::start(&ensemble.addresses(), 8)?;
+    for (what, program, members) in [
+        ("half an upgrade", new, 2),
+        ("taking it back", &old, 2),
+        ("the upgrade", new, 4),
+        ("a whole rollback", &old, 4),
+    ] {
+        let (began, leader) = (Instant::now(), ensemble.wait_leader()?);
+        let epoch = ensemble.wait_server(leader)?.zxid >> 32;
+        let order = (1..=4).rev().filter(|id| *id != leader).chain([leader]);
+        for id in order.take(members) {
+            replace(&mut ensemble, id, program)?;
+            writers.wait_progress(200, MAX_WAIT)?;
+            visit_all(ensemble.server(id).address(), &ensemble.addresses())?;
         }
-        finish(writers, &ensemble.addresses())?;
-        ensemble.passed()?;
+        let changes = (ensemble.wait_server(leader)?.zxid >> 32) - epoch;
+        let pause = millis(writers.acknowledged().longest_gap(began, Instant::now()));
+        say(format!(
+            "{what}: {changes} leader changes, the longest pause took {pause}"
+        ));
+        ensure!(changes == i64::from(members == 4));
     }
-    Ok(())
+    finish(writers, &ensemble.addresses())?;
+    ensemble.passed()
 }
 
 #[test]
 fn a_folder_of_local_goes_on_with_its_data_its_sessions_and_its_manifest() -> Result<()> {
     let _alone = crate::alone("upgrades of a folder of `local`");
-    for release in releases::earlier()? {
-        // A new ensemble may have neither of the first two keys.
-        let key = match release {
-            releases::FIRST => "quorum.auth.enableSasl",
-            releases::SECOND => "audit.enabled",
-            _ => "audit.enable",
-        };
-        let mut operator = Operator::prepare(&format!(
-            "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata: {{name: old}}\n\
-             spec: {{observers: {{replicas: 1}}, config: {{{key}: 'false'}}}}"
-        ))?;
-        let programs = releases::programs(release)?;
-        let old = ["zookeeper-operator", "zookeeper-node"].map(|name| programs.join(name));
-        let new = [tools::operator()?, tools::node()?].map(Path::to_owned);
-        operator.run(&old[0], &old[1], &[])?;
-        let mut status = at_rest_after(&mut operator, 0)?;
-        let writers = Writers::start(&status.serving(), 4)?;
-        for [program, node] in [&new, &old, &new] {
-            writers.wait_progress(100, MAX_WAIT)?;
-            operator.stop()?;
-            operator.run(program, node, &[])?;
-            status = at_rest_after(&mut operator, status.generation)?;
-        }
+    needs::long()?;
+    let mut operator = Operator::prepare(
+        "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata: {name: old}\n\
+         spec: {observers: {replicas: 1}}",
+    )?;
+    let programs = releases::programs(releases::LAST)?;
+    let old = ["zookeeper-operator", "zookeeper-node"].map(|name| programs.join(name));
+    let new = [tools::operator()?, tools::node()?].map(Path::to_owned);
+    operator.run(&old[0], &old[1], &[])?;
+    let mut status = at_rest_after(&mut operator, 0)?;
+    let writers = Writers::start(&status.serving(), 4)?;
+    for [program, node] in [&new, &old, &new] {
         writers.wait_progress(100, MAX_WAIT)?;
-        finish(writers, &status.serving())?;
-        operator.passed()?;
+        operator.stop()?;
+        operator.run(program, node, &[])?;
+        status = at_rest_after(&mut operator, status.generation)?;
     }
-    Ok(())
+    writers.wait_progress(100, MAX_WAIT)?;
+    finish(writers, &status.serving())?;
+    operator.passed()
 }
 
 fn at_rest_after(operator: &mut Operator, generation: u32) -> Result<Status> {

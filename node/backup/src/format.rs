@@ -94,7 +94,7 @@ pub(crate) struct Head {
     pub(crate) segment: Zxid,
     /// The chain has every write that was acknowledged before this time.
     pub(crate) until: Timestamp,
-    /// `None` if a release before 0.3.0 has written it.
+    /// `None` in backups of format 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lease: Option<Lease>,
 }

@@ -67,7 +67,7 @@ pub enum Error {
     Forbidden,
     /// A server does not know the steps.
     #[error(
-        "nothing was changed: this server and its leader must be zookeeper-node 0.2.0 or later, and must answer"
+        "nothing was changed: this server and its leader must be zookeeper-node, not Apache's, and must answer"
     )]
     Unsupported,
     /// Only one runs at a time.
@@ -163,7 +163,7 @@ impl<'a> Plan<'a> {
         begun.map_err(Error::before_begin)?;
         let outcome = self.drive(&mut restoration, client, progress).await;
         let (path, step) = ("/".into(), Restore::End);
-        let ended = client.request_open(Request::Restore { path, step });
+        let ended = client.request(Request::Restore { path, step });
         outcome.and(wait(ended, "/".into(), |_| false).await)
     }
 
@@ -180,7 +180,7 @@ impl<'a> Plan<'a> {
                 Task::Continue => {}
                 Task::Send(request) => {
                     let path = request.path().unwrap_or("/").to_owned();
-                    in_flight.push_back((client.request_open(request), path));
+                    in_flight.push_back((client.request(request), path));
                 }
                 Task::Receive => {
                     let (reply, path) = in_flight.pop_front().expect("a step was sent");
@@ -223,7 +223,7 @@ impl Error {
             Self::Step(_, error) => match error.code() {
                 Some(ErrorCode::NO_AUTH) => Self::Forbidden,
                 Some(ErrorCode::RECONFIG_IN_PROGRESS) => Self::Busy,
-                Some(ErrorCode::UNIMPLEMENTED | ErrorCode::MARSHALLING_ERROR) => Self::Unsupported,
+                Some(ErrorCode::UNIMPLEMENTED) => Self::Unsupported,
                 _ => self,
             },
             _ => self,

@@ -30,7 +30,7 @@ impl Ensemble for Servers {
 impl From<Client> for Member {
     fn from(client: Client) -> Self {
         Self::new(move |request| {
-            client.request_open(request).map(|answer| match answer {
+            client.request(request).map(|answer| match answer {
                 Ok(response) => Ok(Ok(response)),
                 Err(error) => error.code().map(Err).ok_or_else(|| Error::ensemble(error)),
             })

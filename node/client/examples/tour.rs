@@ -2,9 +2,6 @@
 //! `/tour`, and deletes it again.
 //!
 //! `cargo run -p node-client --example tour -- HOST:PORT`
-//!
-//! It is written for 0.3.0, and a test compiles it with that release, too. So show newer functions
-//! in another example.
 
 use std::time::Duration;
 

@@ -9,8 +9,8 @@ use bytes::{Bytes, BytesMut};
 use node_wire::proto::client::ReplyHeader;
 use node_wire::zxid::Zxid;
 
+use crate::OpCode;
 use crate::frames::{Ticket, split_reply, write_encoded};
-use crate::frozen::OpCode;
 
 /// A connection that sends only what it is told to, valid or not.
 #[derive(Debug)]

@@ -115,17 +115,16 @@ pub(crate) fn path_of(request: &mut Request) -> Option<&mut String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::frozen::Frozen;
     use crate::op;
 
     #[test]
     fn no_path_leads_out_of_the_root() {
         let root = Chroot::default().below("/app/").unwrap();
         let entered = |mut request| root.enter(&mut request).map(|()| request);
-        let numbered = |path| op::create(path, "", CreateMode::PersistentSequential).thaw();
-        assert_eq!(entered(op::get("/").thaw()), Ok(op::get("/app").thaw()));
+        let numbered = |path| op::create(path, "", CreateMode::PersistentSequential);
+        assert_eq!(entered(op::get("/")), Ok(op::get("/app")));
         assert_eq!(entered(numbered("/")), Ok(numbered("/app/")));
-        assert!(entered(Request::MultiRead(vec![op::get("le").thaw()])).is_err());
+        assert!(entered(Request::MultiRead(vec![op::get("le")])).is_err());
         for wrong in ["", "a", "//", "/a//b", "/.."] {
             assert!(root.below(wrong).is_err(), "{wrong}");
         }

@@ -10,10 +10,10 @@ use node_wire::proto::code::ErrorCode;
 use node_wire::proto::data::{Acl, AclList, Stat};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::MultiResult;
 use crate::chroot::{Chroot, path_of};
 use crate::error::Error;
 use crate::frames::Ticket;
-use crate::frozen::{self, Frozen, MultiResult};
 use crate::op::{self, ANY_VERSION, CreateOptions};
 use crate::session::{Call, Command};
 use crate::state::{SharedState, State, States};
@@ -52,7 +52,7 @@ const DATA: Pick<(Bytes, Stat)> =
     pick!(Response::Data(data, stat) => (data.unwrap_or_default(), stat));
 const CHILDREN: Pick<(Vec<String>, Stat)> =
     pick!(Response::NamesStat(names, stat) => (strings(&names), stat));
-const RESULTS: Pick<Vec<MultiResult>> = pick!(Response::Multi(results) => freeze(results)?);
+const RESULTS: Pick<Vec<MultiResult>> = pick!(Response::Multi(results) => results);
 const STAT_IF_ANY: Pick<Option<Stat>> = |answer| match answer {
     Err(error) if error.code() == Some(ErrorCode::NO_NODE) => Ok(None),
     answer => STAT(answer).map(Some),
@@ -62,7 +62,7 @@ const STAT_IF_ANY: Pick<Option<Stat>> = |answer| match answer {
 impl Client {
     /// Reads a node's data.
     pub fn get(&self, path: &str) -> Pending<(Bytes, Stat)> {
-        self.call(op::get(path).thaw(), DATA)
+        self.call(op::get(path), DATA)
     }
 
     /// Like [`get`](Self::get), but sees every write that was acknowledged to any client before
@@ -121,9 +121,9 @@ impl Client {
     /// itself.
     pub fn multi_read(
         &self,
-        reads: impl IntoIterator<Item = frozen::Request>,
+        reads: impl IntoIterator<Item = Request>,
     ) -> Pending<Vec<MultiResult>> {
-        self.call(Request::MultiRead(Vec::from_iter(reads).thaw()), RESULTS)
+        self.call(Request::MultiRead(Vec::from_iter(reads)), RESULTS)
     }
 
     /// Lets the server catch up with the leader, so that later reads see the earlier writes of
@@ -143,7 +143,7 @@ impl Client {
         options: impl Into<CreateOptions>,
     ) -> Pending<(String, Stat)> {
         self.call(
-            op::create(path, data, options).thaw(),
+            op::create(path, data, options),
             pick!(Response::PathStat(path, stat) => (path, stat)),
         )
     }
@@ -151,12 +151,12 @@ impl Client {
     /// Replaces a node's data. A server closes the connection if a request exceeds its
     /// `jute.maxbuffer`, by default 1 MB.
     pub fn set(&self, path: &str, data: impl Into<Bytes>, version: Option<i32>) -> Pending<Stat> {
-        self.call(op::set(path, data, version).thaw(), STAT)
+        self.call(op::set(path, data, version), STAT)
     }
 
     /// Deletes a node that has no children.
     pub fn delete(&self, path: &str, version: Option<i32>) -> Pending<()> {
-        self.call(op::delete(path, version).thaw(), NOTHING)
+        self.call(op::delete(path, version), NOTHING)
     }
 
     /// Replaces a node's ACL. The version is [`Stat::aversion`].
@@ -171,11 +171,8 @@ impl Client {
     }
 
     /// Carries out all of these [writes](op), or none: see [`Error::Aborted`].
-    pub fn multi(
-        &self,
-        writes: impl IntoIterator<Item = frozen::Request>,
-    ) -> Pending<Vec<MultiResult>> {
-        self.call(Request::Multi(Vec::from_iter(writes).thaw()), |answer| {
+    pub fn multi(&self, writes: impl IntoIterator<Item = Request>) -> Pending<Vec<MultiResult>> {
+        self.call(Request::Multi(Vec::from_iter(writes)), |answer| {
             let results = RESULTS(answer)?;
             for (index, result) in results.iter().enumerate() {
                 if let MultiResult::Error(code) = *result
@@ -306,13 +303,7 @@ type Watching<T> = Result<(T, Watch), Error>;
 impl Client {
     /// Sends any request. The chroot applies to Apache's operations only. The events of a watch
     /// that is set this way are dropped.
-    pub fn request(&self, request: frozen::Request) -> Pending<frozen::Response> {
-        self.call(request.thaw(), |answer| freeze(answer?))
-    }
-
-    /// Like [`request`](Self::request), for any row of the server's table.
-    #[cfg(feature = "open")]
-    pub fn request_open(&self, request: Request) -> Pending<Response> {
+    pub fn request(&self, request: Request) -> Pending<Response> {
         self.call(request, |answer| answer)
     }
 
@@ -338,7 +329,7 @@ impl Client {
 
     /// Reads the ensemble's membership, whatever the chroot is.
     pub fn config(&self) -> Pending<(Bytes, Stat)> {
-        self.queue(Ok(()), op::get("/zookeeper/config").thaw(), None, DATA)
+        self.queue(Ok(()), op::get("/zookeeper/config"), None, DATA)
     }
 
     /// Changes the membership, and returns the new one. `joining` has lines like
@@ -443,11 +434,6 @@ impl<T> Future for Pending<T> {
             answer.map(|response| self.root.leave(self.op, response)),
         ))
     }
-}
-
-/// Fails only if a server answers a multi with an operation that was not in it.
-fn freeze<T: Frozen>(reply: T::Open) -> Result<T, Error> {
-    T::freeze(reply).ok_or_else(|| Error::ConnectionLost("the reply fits no request".into()))
 }
 
 fn strings(names: &Names) -> Vec<String> {

@@ -4,7 +4,7 @@ use std::io;
 
 use node_wire::proto::code::ErrorCode;
 
-use crate::frozen::OpCode;
+use crate::OpCode;
 use crate::state::End;
 
 /// The reason why a call has no result.

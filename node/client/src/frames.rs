@@ -11,7 +11,7 @@ use node_wire::proto::client::{
 };
 use node_wire::zxid::{SessionId, Zxid};
 
-use crate::frozen::{Frozen, OpCode, Request, open};
+use crate::{OpCode, Request};
 
 /// All that a client needs to resume a session.
 #[derive(Clone, PartialEq, Eq)]
@@ -86,14 +86,10 @@ pub struct Xids(i32);
 impl Xids {
     /// The xid of the next request. Some operations have a fixed one.
     pub fn next(&mut self, op: OpCode) -> i32 {
-        self.next_open(op.thaw())
-    }
-
-    pub(crate) fn next_open(&mut self, op: open::OpCode) -> i32 {
         match op {
-            open::OpCode::Ping => PING_XID,
-            open::OpCode::Auth => AUTH_XID,
-            open::OpCode::SetWatches | open::OpCode::SetWatches2 => SET_WATCHES_XID,
+            OpCode::Ping => PING_XID,
+            OpCode::Auth => AUTH_XID,
+            OpCode::SetWatches | OpCode::SetWatches2 => SET_WATCHES_XID,
             _ => {
                 self.0 = self.0 % i32::MAX + 1;
                 self.0
@@ -104,10 +100,6 @@ impl Xids {
 
 /// Appends the frame of a request.
 pub fn write_request(xid: i32, request: &Request, out: &mut BytesMut) {
-    write_open(xid, &request.clone().thaw(), out);
-}
-
-pub(crate) fn write_open(xid: i32, request: &open::Request, out: &mut BytesMut) {
     write_frame(out, |out| {
         let op = request.op() as i32;
         RequestHeader { xid, op }.write(out);

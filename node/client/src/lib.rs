@@ -50,7 +50,6 @@
 mod builder;
 mod client;
 mod error;
-mod frozen;
 pub mod op;
 mod state;
 mod watch;
@@ -72,10 +71,10 @@ pub use client::{Client, Pending};
 pub use endpoint::{Endpoint, Tls};
 pub use error::Error;
 pub use frames::Ticket;
-#[cfg(feature = "open")]
-pub use frozen::Frozen;
-pub use frozen::{CreateRequest, MultiResult, OpCode, Request, Response};
-pub use node_wire::proto::client::{ClientInfo, CreateMode, EventType};
+pub use node_wire::proto::client::multi::MultiResult;
+pub use node_wire::proto::client::{
+    ClientInfo, CreateMode, CreateRequest, EventType, OpCode, Request, Response,
+};
 pub use node_wire::proto::code::ErrorCode;
 pub use node_wire::proto::data::{Acl, Id, Stat, perms};
 pub use node_wire::zxid::{ServerId, SessionId, Zxid};

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWrite};
 use tokio::task::spawn_blocking;
 
 use crate::endpoint::Socket;
-use crate::frames::{Xids, split_reply, take_frame, write_open};
+use crate::frames::{Xids, split_reply, take_frame, write_request};
 use crate::session::Stop;
 use crate::state::End;
 
@@ -81,7 +81,7 @@ impl Link {
     /// Sends one request of a login, and waits for its reply.
     pub(crate) async fn log_in(&mut self, request: &Request) -> Result<Response, Stop> {
         let op = request.op();
-        write_open(Xids::default().next_open(op), request, &mut self.output);
+        write_request(Xids::default().next(op), request, &mut self.output);
         let (header, body) = split_reply(self.exchange().await?)?;
         match ErrorCode(header.err) {
             ErrorCode::OK => Ok(Response::decode(op, body).map_err(io::Error::other)?),

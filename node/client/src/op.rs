@@ -9,7 +9,7 @@ use bytes::Bytes;
 use node_wire::proto::client::CreateMode;
 use node_wire::proto::data::AclList;
 
-use crate::frozen::{CreateRequest, OpCode, Request};
+use crate::{CreateRequest, OpCode, Request};
 
 /// The kind and the ACL of a new node. A [`CreateMode`] converts to this, with all permissions for
 /// everyone.

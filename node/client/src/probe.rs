@@ -11,11 +11,11 @@ use sasl::{Initiator, Password};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
+use crate::OpCode;
 use crate::client::Client;
 use crate::endpoint::{Endpoint, Socket};
 use crate::error::Error;
 use crate::frames::{Ticket, Xids, split_reply, take_frame, write_encoded};
-use crate::frozen::OpCode;
 use crate::state::End;
 
 /// The lines of `conf` and `mntr`, as far as the server allows these words, and what was measured:

@@ -14,8 +14,6 @@ pub mod hash;
 pub mod limits;
 pub mod quorum;
 
-mod earlier;
-
 pub mod peer;
 pub mod replica;
 pub mod sampling;

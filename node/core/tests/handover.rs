@@ -18,7 +18,6 @@ fn take_in_learner(leader: &mut Rig) {
             id: ServerId(2),
             protocol: PROTOCOL_VERSION,
             config_version: Zxid::ZERO,
-            late_syncs: false,
             wants_master: false,
         },
     });

@@ -71,10 +71,11 @@ impl Follower {
         }
         self.input(Input::LinkUp(self.link));
         let leader = match make {
-            Make::Ours => LearnerInfo::offer(ServerId(1), Zxid::ZERO).answer(),
+            Make::Ours => LearnerInfo::offer(ServerId(1), Zxid::ZERO)
+                .feature_level()
+                .answer(),
             Make::Apache => LeaderInfo {
                 protocol: PROTOCOL_VERSION,
-                records_moves: false,
             },
         };
         self.hear(Packet::LeaderInfo { epoch, leader });

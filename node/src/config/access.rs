@@ -11,6 +11,7 @@ use node_core::replica::confinement::Confinement;
 use sasl::jaas::Jaas;
 use sasl::{Acceptor, Initiator, Keytab, Password, Rules, Service, Shortening};
 
+use super::encoding;
 use super::rule::Feature;
 use super::tls::Needs;
 use super::values::{Values, read_bytes};
@@ -252,7 +253,7 @@ pub(super) fn secret(values: &mut Values, key: &str) -> Option<String> {
 fn text_of(values: &mut Values, key: &str, path: &Path) -> Option<String> {
     let bytes = read_bytes(path)
         .inspect_err(|error| values.problem(values.line(key), format!("{key}: {error}")));
-    Some(String::from_utf8_lossy(&bytes.ok()?).into_owned())
+    Some(encoding::text(&bytes.ok()?))
 }
 
 fn digest(values: &mut Values) -> Option<DigestScheme> {

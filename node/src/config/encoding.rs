@@ -1,21 +1,30 @@
-//! Undoes what editors add to a text file: byte order marks and UTF-16. All other bytes stay as
-//! they are.
+//! Undoes what editors add to a text file: byte order marks and UTF-16. The mark at the start
+//! alone tells the encoding.
+
+use encoding_rs::{Encoding, UTF_8};
 
 const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 
+/// The text of a file that Java reads as UTF-8. Invalid bytes are replaced.
+pub(super) fn text(bytes: &[u8]) -> String {
+    // Files that were joined have a mark where each began.
+    UTF_8.decode(bytes).0.replace('\u{feff}', "")
+}
+
 /// The content of a file in the encoding of Java's properties: ISO 8859-1, with `\uXXXX` for other
-/// characters.
+/// characters. Unless the file is in UTF-16, all bytes but the marks stay as they are.
 pub(super) fn plain(bytes: &[u8]) -> Vec<u8> {
-    match bytes {
-        [0xff, 0xfe, ..] | [1..=127, 0, 1..=127, 0, ..] => from_utf16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=127, 0, 1..=127, ..] => from_utf16(bytes, u16::from_be_bytes),
-        // Files that were joined have a mark where each began.
-        _ => bytes
-            .split_inclusive(|byte| *byte == b'\n')
-            .flat_map(|line| line.strip_prefix(UTF8_MARK).unwrap_or(line))
-            .copied()
-            .collect(),
+    let mut out = Vec::new();
+    if Encoding::for_bom(bytes).is_some_and(|(encoding, _)| encoding != UTF_8) {
+        text(bytes)
+            .encode_utf16()
+            .for_each(|unit| push(&mut out, unit));
+    } else {
+        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+            out.extend(line.strip_prefix(UTF8_MARK).unwrap_or(line));
+        }
     }
+    out
 }
 
 /// Appends a unit of UTF-16 in that encoding.
@@ -28,8 +37,7 @@ pub(super) fn push(out: &mut Vec<u8>, unit: u16) {
 
 /// The first line with text, without blanks around it.
 pub(super) fn first_line(bytes: &[u8]) -> String {
-    let bytes = plain(bytes);
-    let text = String::from_utf8_lossy(&bytes);
+    let text = text(bytes);
     let line = text.trim_start().split(['\r', '\n']).next();
     line.unwrap_or_default().trim_end().to_owned()
 }
@@ -40,14 +48,4 @@ pub(super) fn as_typed(text: &str) -> String {
     let bytes: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c).ok()).collect();
     let typed = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
     typed.unwrap_or_else(|| text.to_owned())
-}
-
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut out = Vec::new();
-    for unit in pairs.iter().copied().map(unit).filter(|it| *it != 0xfeff) {
-        push(&mut out, unit);
-    }
-    out.extend(rest);
-    out
 }

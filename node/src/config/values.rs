@@ -7,6 +7,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::encoding;
 use super::properties::{self, Entry};
 use super::rule::{self, Feature, Verdict};
 use super::{ConfigError, Problem, Warning};
@@ -42,6 +43,14 @@ pub(super) fn read_bytes(path: &Path) -> Result<Vec<u8>, ConfigError> {
 
 /// Parses the content of a properties file.
 pub(super) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Entry>, ConfigError> {
+    if encoding::plain(bytes).contains(&0) {
+        let text = "it has zero bytes, like UTF-16 without a byte order mark; save it as UTF-8";
+        return Err(ConfigError::Problems(vec![Problem::at(
+            path,
+            None,
+            text.to_owned(),
+        )]));
+    }
     properties::parse(bytes)
         .map_err(|e| ConfigError::Problems(vec![Problem::at(path, Some(e.line), e.to_string())]))
 }

@@ -467,9 +467,9 @@ fn observer_master_port(values: &Values) -> Option<u16> {
 }
 
 fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
-    let has_relays = observer_master_port(values).is_some();
+    let has_master_port = observer_master_port(values).is_some();
     let key = "observer.election.DelayMs";
-    let election_ms = match has_relays || values.line(key).is_some() {
+    let election_ms = match has_master_port || values.line(key).is_some() {
         true => values.count(key),
         false => 0,
     };
@@ -477,7 +477,7 @@ fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
         standby: standby::read(values, Some(role)),
         is_site: values.text(SITE_DIR).is_some(),
         forces_snapshots: values.flag("forceSnapshotSync"),
-        has_relays,
+        has_master_port,
         masters_from: Some(values.count(zoo::keys::MIN_OBSERVERS) as usize)
             .filter(|least| *least > 0),
         max_snapshots: Some(values.count("leader.maxConcurrentSnapSyncs") as usize),

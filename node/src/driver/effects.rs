@@ -219,15 +219,15 @@ impl Driver {
             .or_else(|| peer.config().member(leader));
         let addresses = member.map_or(&[][..], |member| &member.addresses);
         let quorum = self.shared.config.quorum.as_ref();
-        let relay_port = quorum
+        let master_port = quorum
             .and_then(|it| it.observer_master_port)
             // Only voters open that port.
-            .filter(|_| link.is_relayed() && peer.config().is_voter(leader));
+            .filter(|_| link.is_via_master() && peer.config().is_voter(leader));
         let known = &self.shared.addresses;
         let addresses = addresses.iter().map(|a| {
             (
                 known.host_of(leader, &a.host),
-                relay_port.unwrap_or(a.quorum_port),
+                master_port.unwrap_or(a.quorum_port),
             )
         });
         tokio::spawn(quorum::dial(

@@ -84,33 +84,40 @@ pub(super) fn note_digest(metrics: &Metrics, replica: &Replica) {
 }
 
 /// A batch of the leader's packets on an observer master.
-pub(super) struct Relaying {
+pub(super) struct MasterBatch {
     begun: Instant,
     has_proposals: bool,
     has_commits: bool,
 }
 
-impl Relaying {
+impl MasterBatch {
     pub(super) fn end(&self, metrics: &Metrics) {
         if self.has_proposals {
             metrics
                 .counted
-                .relay_proposal_time
+                .master_proposal_time
                 .time(self.begun.elapsed());
         }
         if self.has_commits {
-            metrics.counted.relay_commit_time.time(self.begun.elapsed());
+            metrics
+                .counted
+                .master_commit_time
+                .time(self.begun.elapsed());
         }
     }
 }
 
 impl Driver {
-    pub(super) fn begin_relaying(&self, packets: &[Packet]) -> Option<Relaying> {
-        self.server.member().peer().is_relaying().then(|| Relaying {
-            begun: Instant::now(),
-            has_proposals: packets.iter().any(|it| matches!(it, Packet::Proposal(_))),
-            has_commits: packets.iter().any(|it| matches!(it, Packet::Commit(_))),
-        })
+    pub(super) fn time_master_batch(&self, packets: &[Packet]) -> Option<MasterBatch> {
+        self.server
+            .member()
+            .peer()
+            .serves_observers()
+            .then(|| MasterBatch {
+                begun: Instant::now(),
+                has_proposals: packets.iter().any(|it| matches!(it, Packet::Proposal(_))),
+                has_commits: packets.iter().any(|it| matches!(it, Packet::Commit(_))),
+            })
     }
 
     fn instant(&self, time: Time) -> Instant {

@@ -311,7 +311,7 @@ impl Driver {
         begun: &mut Instant,
     ) -> anyhow::Result<()> {
         self.time_packets(link, &packets);
-        let relaying = self.begin_relaying(&packets);
+        let master_batch = self.time_master_batch(&packets);
         if packets.iter().any(|packet| packet.is_of_client()) {
             self.input(Input::SignOfLife(link)).await?;
         }
@@ -327,7 +327,7 @@ impl Driver {
                 }
             }
         }
-        relaying.inspect(|it| it.end(&self.shared.metrics));
+        master_batch.inspect(|it| it.end(&self.shared.metrics));
         Ok(())
     }
 

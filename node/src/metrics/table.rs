@@ -181,8 +181,8 @@ table! {
         election_time: Distribution, Summary, "election_time", "Milliseconds until a leader was elected.";
         follower_sync_time: Distribution, Summary, "follower_sync_time", "Milliseconds from then until this server served as a follower.";
         observer_sync_time: Distribution, Summary, "observer_sync_time", "Milliseconds from then until this server served as an observer.";
-        relay_proposal_time: Distribution, Summary, "om_proposal_process_time_ms", "On an observer master: milliseconds to handle a batch of packets with proposals.";
-        relay_commit_time: Distribution, Summary, "om_commit_process_time_ms", "The same for a batch with commits, which it passes on.";
+        master_proposal_time: Distribution, Summary, "om_proposal_process_time_ms", "On an observer master: milliseconds to handle a batch of packets with proposals.";
+        master_commit_time: Distribution, Summary, "om_commit_process_time_ms", "The same for a batch with commits, which it passes on.";
         unavailable_time: Distribution, Summary, "unavailable_time", "Milliseconds in which this server did not serve.";
         leader_unavailable_time: Distribution, Summary, "leader_unavailable_time", "The same, if it was the leader afterwards.";
         write_gap: Distribution, Histogram, "zookeeper_node_write_gap_seconds", "How long writes stood still at a leader change, including the time to notice a silent leader.";

@@ -142,9 +142,7 @@ fn not_restored(error: restore::Error) -> Refusal {
         restore::Error::Forbidden => StatusCode::FORBIDDEN,
         restore::Error::Busy => StatusCode::TOO_MANY_REQUESTS,
         restore::Error::Refused(_) => StatusCode::INTERNAL_SERVER_ERROR,
-        restore::Error::Interrupted | restore::Error::EarlierLeader => {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
+        restore::Error::Interrupted => StatusCode::SERVICE_UNAVAILABLE,
         restore::Error::Changing(_) | restore::Error::SessionsLeft => StatusCode::CONFLICT,
     };
     (status, error.to_string())

@@ -92,14 +92,14 @@ pub(super) struct Arrived {
 #[derive(Clone, Debug, Default)]
 pub struct LinkNumbers {
     next: Arc<AtomicU64>,
-    are_relayed: bool,
+    are_via_master: bool,
 }
 
 impl LinkNumbers {
     /// The same count, for the port of an observer master.
-    pub(crate) fn relayed(&self) -> Self {
+    pub(crate) fn via_master(&self) -> Self {
         Self {
-            are_relayed: true,
+            are_via_master: true,
             ..self.clone()
         }
     }
@@ -115,8 +115,8 @@ impl LinkNumbers {
     fn next(&self, greeting: &Packet) -> LinkId {
         let link = self.take();
         let asks = matches!(greeting, Packet::ObserverInfo { info, .. } if info.wants_master);
-        if self.are_relayed || asks {
-            link.relayed()
+        if self.are_via_master || asks {
+            link.via_master()
         } else {
             link
         }
@@ -145,7 +145,7 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
         let ack_timeout = shared.time_limit(limits::LEADER_UNACKNOWLEDGED_MS);
         super::guard(wire.socket(), ack_timeout).map(|()| wire)
     };
-    let port = match id.is_relayed() {
+    let port = match id.is_via_master() {
         true => "the observer master's port",
         false => "the leader's quorum port",
     };

@@ -59,10 +59,6 @@ pub(super) enum Error {
     )]
     Changing(String),
     #[error(
-        "Nothing was changed: the leader runs an earlier release, which would let versions go back. Finish the upgrade first"
-    )]
-    EarlierLeader,
-    #[error(
         "The snapshot was written, but some old sessions have not ended. Restart the clients of Apache's servers"
     )]
     SessionsLeft,
@@ -87,10 +83,7 @@ pub(super) fn run(
     let mut restoration = Restoration::against_replica(&snapshot);
     // The leader checks the rights again, because the upload may have taken minutes. The commit
     // brings this server's tree up to date.
-    match session.drive(&mut restoration) {
-        Err(Error::Refused(ErrorCode::MARSHALLING_ERROR)) => return Err(Error::EarlierLeader),
-        other => other?,
-    }
+    session.drive(&mut restoration)?;
     let mut floors = Floors::default();
     let newest = Handle::current().block_on(shipping::newest(shared));
     let read = read_log(shared, newest.or(Err(Error::Interrupted))?, |txn| {

@@ -3,8 +3,7 @@
 //! both.
 //!
 //! The list follows a notification in its message, as `\0at 1=10.0.0.7 2=10.0.0.8`. Apache's
-//! servers and our earlier releases read a notification up to the end of its configuration, and
-//! ignore the rest.
+//! servers read a notification up to the end of its configuration, and ignore the rest.
 
 use std::net::IpAddr;
 

@@ -2,7 +2,7 @@
 //! these tests.
 
 use bytes::BytesMut;
-use node_client::{CreateMode, CreateOptions, Frozen, op};
+use node_client::{CreateMode, CreateOptions, op};
 use node_core::proto::client::{EventType, OpCode, Request, SetWatches};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id, perms};
@@ -66,9 +66,9 @@ fn persistent_watches_tell_of_no_closed_node() {
     for change in [
         create_closed("/p"),
         create_closed("/p/alice"),
-        op::set("/p/alice", "", None).thaw(),
-        op::delete("/p/alice", None).thaw(),
-        op::create("/open", "", CreateMode::Persistent).thaw(),
+        op::set("/p/alice", "", None),
+        op::delete("/p/alice", None),
+        op::create("/open", "", CreateMode::Persistent),
     ] {
         assert_eq!(ask(&mut owner, &change), OK);
     }
@@ -87,9 +87,9 @@ fn a_new_acl_counts_before_it_is_committed() {
     }
     let requests = [
         set_acl("/a", closed()),
-        op::set("/a", "", None).thaw(),
-        op::delete("/a/b", None).thaw(),
-        op::create("/a/c", "", CreateMode::Persistent).thaw(),
+        op::set("/a", "", None),
+        op::delete("/a/b", None),
+        op::create("/a/c", "", CreateMode::Persistent),
         set_acl("/a", AclList::open()),
     ];
     let encoded = requests.each_ref().map(|request| {
@@ -128,7 +128,7 @@ fn only_an_administrator_of_a_node_sees_the_digests_in_its_acl() {
     let readable: AclList = [&closed()[..], &[reader]].concat().into();
     for (path, acl) in [("/closed", closed()), ("/readable", readable)] {
         let options = CreateOptions::from(CreateMode::Persistent).acl(acl);
-        assert_eq!(ask(&mut owner, &op::create(path, "", options).thaw()), OK);
+        assert_eq!(ask(&mut owner, &op::create(path, "", options)), OK);
     }
     let first_id = |client: &mut Client, path: &str| {
         client.send(&Request::GetAcl { path: path.into() }).unwrap();
@@ -176,17 +176,14 @@ fn no_quota_node_stops_a_server_or_its_next_start() {
     // Each may be refused, but must be answered.
     for text in texts {
         for path in &nodes {
+            ask(&mut client, &op::create(path, text, CreateMode::Persistent));
+            ask(&mut client, &op::set(path, text, None));
             ask(
                 &mut client,
-                &op::create(path, text, CreateMode::Persistent).thaw(),
+                &op::create("/a/b", "x", CreateMode::Persistent),
             );
-            ask(&mut client, &op::set(path, text, None).thaw());
-            ask(
-                &mut client,
-                &op::create("/a/b", "x", CreateMode::Persistent).thaw(),
-            );
-            ask(&mut client, &op::set("/a", text, None).thaw());
-            ask(&mut client, &op::delete("/a/b", None).thaw());
+            ask(&mut client, &op::set("/a", text, None));
+            ask(&mut client, &op::delete("/a/b", None));
         }
         assert!(ensemble.metrics(1).contains("znode_count"));
     }
@@ -196,7 +193,7 @@ fn no_quota_node_stops_a_server_or_its_next_start() {
     ensemble.wait_until_serving(1);
     let mut client = ensemble.client(1);
     for path in nodes[1..].iter().rev() {
-        ask(&mut client, &op::delete(path, None).thaw());
+        ask(&mut client, &op::delete(path, None));
     }
     assert_eq!(client.create("/a/b").unwrap(), OK);
     assert!(ensemble.all_live());
@@ -264,12 +261,8 @@ fn a_multi_read_is_limited_by_apaches_keys() {
         let ensemble = Ensemble::start_with(1, &format!("{keys}{bytes}\n"));
         let mut client = ensemble.client(1);
         assert_eq!(client.create("/a").unwrap(), OK);
-        let mut read = |path, count| {
-            ask(
-                &mut client,
-                &Request::MultiRead(vec![op::get(path).thaw(); count]),
-            )
-        };
+        let mut read =
+            |path, count| ask(&mut client, &Request::MultiRead(vec![op::get(path); count]));
         let refused = ErrorCode::BAD_ARGUMENTS.0;
         assert_eq!([read("/none", 1001), read("/none", 1000)], [refused, OK]);
         assert_eq!(
@@ -297,7 +290,7 @@ fn closed() -> AclList {
 
 fn create_closed(path: &str) -> Request {
     let options = CreateOptions::from(CreateMode::Persistent).acl(closed());
-    op::create(path, "", options).thaw()
+    op::create(path, "", options)
 }
 
 fn set_acl(path: &str, acl: AclList) -> Request {

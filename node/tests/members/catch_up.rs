@@ -2,7 +2,6 @@
 
 use node::storage::files::{FileSystem, Open};
 use node::storage::{marks, not_voting};
-use node_client::Frozen;
 use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble, wait};
@@ -86,7 +85,7 @@ fn a_learner_with_a_large_tree_takes_a_snapshot_by_way_of_its_disk() {
 fn a_planned_stop_leaves_little_log_to_replay() {
     let mut ensemble = Ensemble::start(1);
     let mut client = ensemble.client(1);
-    let set = node_client::op::set("/", vec![7; 1_000_000], None).thaw();
+    let set = node_client::op::set("/", vec![7; 1_000_000], None);
     for _ in 0..70 {
         client.send(&set).unwrap();
         assert_eq!(client.answer().unwrap(), 0);

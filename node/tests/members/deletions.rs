@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use node_client::{CreateMode, CreateOptions, Frozen, op};
+use node_client::{CreateMode, CreateOptions, op};
 
 use crate::ensemble::wait;
 use crate::own_process::alone;
@@ -19,14 +19,14 @@ fn each_deletion_that_nobody_asked_for_is_logged() {
                 let ttl =
                     CreateOptions::from(CreateMode::PersistentTtl).ttl(Duration::from_millis(1));
                 for request in [
-                    op::create("/unused", "", CreateMode::Container).thaw(),
-                    op::create("/used", "", CreateMode::Container).thaw(),
-                    op::create("/ttl", "", ttl).thaw(),
+                    op::create("/unused", "", CreateMode::Container),
+                    op::create("/used", "", CreateMode::Container),
+                    op::create("/ttl", "", ttl),
                 ] {
                     client.send(&request).unwrap();
                     assert_eq!(client.answer().unwrap(), 0);
                 }
-                let ephemeral = op::create("/used/e", "", CreateMode::Ephemeral).thaw();
+                let ephemeral = op::create("/used/e", "", CreateMode::Ephemeral);
                 silent.send(&ephemeral).unwrap();
                 assert_eq!(silent.answer().unwrap(), 0);
                 wait("the container goes", || {

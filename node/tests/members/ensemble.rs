@@ -349,7 +349,7 @@ impl Drop for Ensemble {
     }
 }
 
-/// Appends the frame of a request. `node-client` can name only the operations that it has frozen.
+/// Appends the frame of a request.
 pub(crate) fn write_request(xid: i32, request: &Request, out: &mut BytesMut) {
     let mut body = BytesMut::new();
     request.encode(&mut body);

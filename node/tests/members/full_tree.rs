@@ -1,6 +1,6 @@
 //! A tree that fills the memory of a voter.
 
-use node_client::{CreateMode, Frozen, op};
+use node_client::{CreateMode, op};
 use node_core::proto::client::Request;
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Id};
@@ -17,7 +17,7 @@ fn call(client: &mut Client, request: &Request) -> i32 {
 }
 
 fn create(path: &str, bytes: usize, mode: CreateMode) -> Request {
-    op::create(path, vec![7; bytes], mode).thaw()
+    op::create(path, vec![7; bytes], mode)
 }
 
 /// Creates nodes until not even an empty one fits. Its writes do not wait for each other.
@@ -56,10 +56,10 @@ fn growth_is_refused_and_all_else_goes_on() {
     assert_eq!(call(client, &set_acl), REFUSED);
     let mut newcomer = ensemble.client(1);
     for (request, code) in [
-        (op::set("/a", vec![0; 20_000], None).thaw(), REFUSED),
+        (op::set("/a", vec![0; 20_000], None), REFUSED),
         (create("/leader", 100, CreateMode::Persistent), 0),
         (create("/large", 10_000, CreateMode::Ephemeral), REFUSED),
-        (op::set("/a", vec![0; 10_000], Some(0)).thaw(), 0),
+        (op::set("/a", vec![0; 10_000], Some(0)), 0),
         (create("/locks", 0, CreateMode::Container), 0),
         (create("/locks/held", 4096, CreateMode::Ephemeral), 0),
     ] {
@@ -69,7 +69,7 @@ fn growth_is_refused_and_all_else_goes_on() {
     let swap = |bytes| {
         Request::Multi(vec![
             create("/b", bytes, CreateMode::Persistent),
-            op::delete("/a", None).thaw(),
+            op::delete("/a", None),
         ])
     };
     for (bytes, is_swapped) in [(20_000, false), (10_000, true)] {
@@ -90,7 +90,7 @@ fn growth_is_refused_and_all_else_goes_on() {
         0,
         "one session cannot take the reserve"
     );
-    assert_eq!(call(client, &op::delete("/n0000000001", None).thaw()), 0);
+    assert_eq!(call(client, &op::delete("/n0000000001", None)), 0);
     assert_eq!(client.create("/again").unwrap(), 0);
 }
 

@@ -40,7 +40,6 @@ pub(crate) fn answers(ensemble: &Ensemble, id: i64, from: Ipv4Addr) -> [bool; 2]
         id,
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
-        late_syncs: false,
         wants_master: false,
     };
     let accepted_epoch = Epoch(0);

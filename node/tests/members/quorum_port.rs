@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
-use node_client::{CreateMode, Frozen, op};
+use node_client::{CreateMode, op};
 use node_core::proto::client::{OpCode, Request};
 use node_core::proto::data::{Id, SessionTimeout};
 use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, PROTOCOL_VERSION, Packet, Route};
@@ -39,7 +39,6 @@ fn observer(accepted_epoch: i64) -> Packet {
             id: ServerId(99),
             protocol: PROTOCOL_VERSION,
             config_version: Zxid::ZERO,
-            late_syncs: false,
             wants_master: false,
         },
     }
@@ -139,8 +138,7 @@ fn a_snapshot_ends_though_each_clean_up_deletes_more_than_its_copies_may_take() 
     // Each has 5 MB, and the copies may take less than 3.
     let paths = |folder: usize| (0..500).map(move |n| format!("/{folder}-{n}"));
     let fill = |client: &mut Client, folder| {
-        let create =
-            |path: String| op::create(&path, vec![7; 10_000], CreateMode::Persistent).thaw();
+        let create = |path: String| op::create(&path, vec![7; 10_000], CreateMode::Persistent);
         for some in Vec::from_iter(paths(folder).map(create)).chunks(84) {
             client.send(&Request::Multi(some.into())).unwrap();
             assert_eq!(client.answer().unwrap(), 0);
@@ -157,7 +155,7 @@ fn a_snapshot_ends_though_each_clean_up_deletes_more_than_its_copies_may_take() 
         fill(&mut client, folder + 1);
         // The clean-ups get rarer, so that a busy machine has the time to write the tree, too.
         pace(Duration::from_millis(300) * (folder as u32 - 3));
-        let deletes = paths(folder).map(|path| op::delete(&path, None).thaw());
+        let deletes = paths(folder).map(|path| op::delete(&path, None));
         client.send(&Request::Multi(deletes.collect())).unwrap();
         assert_eq!(client.answer().unwrap(), 0);
         // The snapshot has 20 MB, and is followed by the 5 MB that were written meanwhile.

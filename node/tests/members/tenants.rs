@@ -1,7 +1,7 @@
 //! Confined clients keep their data and their watches through new passwords and late logins.
 //! Servers follow the files with passwords.
 
-use node_client::{CreateMode, CreateOptions, Frozen, Initiator, Password, op};
+use node_client::{CreateMode, CreateOptions, Initiator, Password, op};
 use node_core::proto::client::{Request, SetWatches};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Id, perms};
@@ -30,15 +30,12 @@ fn a_granted_password_stands_for_the_earlier_ones_of_its_user_and_for_nobody_els
             id: id.clone(),
         };
         let options = CreateOptions::from(CreateMode::Persistent).acl(vec![Acl { perms, id }]);
-        assert_eq!(ask(&mut root, &op::create(path, "", options).thaw()), OK);
+        assert_eq!(ask(&mut root, &op::create(path, "", options)), OK);
     }
     let mut grant = |ids: String| {
         let text = format!("/ann\nsasl:ann\n{ids}");
         assert_eq!(
-            ask(
-                &mut root,
-                &op::set("/zookeeper/grants/ann", text, None).thaw()
-            ),
+            ask(&mut root, &op::set("/zookeeper/grants/ann", text, None)),
             OK
         );
     };
@@ -47,12 +44,12 @@ fn a_granted_password_stands_for_the_earlier_ones_of_its_user_and_for_nobody_els
             path: "/ann/own".into(),
         };
         let reads = [
-            op::get("/ann/own").thaw(),
+            op::get("/ann/own"),
             get_acl,
-            op::get("/ann/fixed").thaw(),
-            op::get("/ann/other").thaw(),
+            op::get("/ann/fixed"),
+            op::get("/ann/other"),
         ];
-        let writes = ["/ann/own", "/ann/fixed"].map(|path| op::set(path, "x", None).thaw());
+        let writes = ["/ann/own", "/ann/fixed"].map(|path| op::set(path, "x", None));
         (
             reads.map(|it| ask(client, &it)),
             writes.map(|it| ask(client, &it)),
@@ -75,7 +72,7 @@ fn a_granted_password_stands_for_the_earlier_ones_of_its_user_and_for_nobody_els
     assert_eq!(
         ask(
             &mut scene.login("super:first"),
-            &op::set("/ann/own", "y", None).thaw()
+            &op::set("/ann/own", "y", None)
         ),
         OK
     );
@@ -137,7 +134,7 @@ fn passwords_follow_their_files_unless_those_are_wrong() {
     crate::time::let_notice(2 * node_core::limits::READ_STORES_EVERY);
     assert!(is_super("super:second") && is_user("second"));
 
-    // As in the files of an ensemble of the first release.
+    // As in the files of an ensemble of format 1.
     let line = format!("{SUPER_DIGEST}={}\n", digest_id("super:fourth"));
     scene.ensemble.edit(1, |text| text + &line);
     write_passwords(&scene.dir, "third");
@@ -176,7 +173,7 @@ impl Scene {
             assert_eq!(
                 ask(
                     &mut root,
-                    &op::create(path, data.to_owned(), CreateMode::Persistent).thaw()
+                    &op::create(path, data.to_owned(), CreateMode::Persistent)
                 ),
                 OK
             );

@@ -32,7 +32,8 @@ pub(crate) fn with_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<Privat
 }
 
 /// A PKCS12 file with nothing but this encrypted key. The library for PKCS12 knows all ciphers for
-/// keys, including 3DES, which Apache's server needs in a PEM file.
+/// keys, including 3DES, which Apache's server needs in a PEM file. The crate `pkcs8` lacks that
+/// scheme (PBE-SHA1-3DES), which the case "PEM, key encrypted with 3DES" of `java.py` uses.
 pub(crate) fn as_pkcs12(encrypted: &[u8]) -> Vec<u8> {
     let typed = |oid: &[u8], value: &[u8]| {
         der(

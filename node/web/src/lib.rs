@@ -5,6 +5,8 @@
 //! connections, an old one is closed. Otherwise a few idle callers could keep probes and Prometheus
 //! out.
 
+mod client;
+
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -30,6 +32,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsAcceptor;
+
+pub use client::get;
 
 /// The most bytes of a request's head.
 const HEAD_BYTES: usize = 32 * 1024;

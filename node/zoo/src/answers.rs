@@ -32,7 +32,7 @@ impl Mode {
 #[derive(Clone, Copy, Debug)]
 pub struct Srvr<'a>(pub &'a str);
 
-impl Srvr<'_> {
+impl<'a> Srvr<'a> {
     /// True if the server says explicitly that it does not serve clients, or serves only reads.
     /// Either way it has no quorum.
     #[must_use]
@@ -46,13 +46,32 @@ impl Srvr<'_> {
         field(self.0, MODE) == Some(READ_ONLY)
     }
 
+    /// The version of `zookeeper-node`. `None` for Apache's server, and for one that does not
+    /// serve.
+    #[must_use]
+    pub fn release(self) -> Option<&'a str> {
+        let (_, rest) = self.0.split_once(OUR_NAME)?;
+        Some(rest.strip_prefix('-')?.split_once([',', '\n'])?.0)
+    }
+
+    /// True if it is one of our servers, of a release before [`FLOOR`](crate::FLOOR).
+    #[must_use]
+    pub fn is_below_floor(self) -> bool {
+        let numbers = |release: &'a str| {
+            release
+                .split('.')
+                .map_while(|part| part.parse::<u32>().ok())
+        };
+        self.release()
+            .is_some_and(|release| numbers(release).lt(numbers(crate::FLOOR)))
+    }
+
     /// True if one of our servers began this answer, and the line with the epoch is missing or
     /// incomplete. A member of an ensemble sends that line last, so a warning about its history or
     /// its disk may be missing, too.
     #[must_use]
     pub fn is_cut_short(self) -> bool {
-        let has_epoch = self.0.contains(OUR_NAME) && !self.0.contains(BUILT_WITHOUT_EPOCH);
-        has_epoch && (self.epoch().is_none() || !self.0.ends_with('\n'))
+        self.0.contains(OUR_NAME) && (self.epoch().is_none() || !self.0.ends_with('\n'))
     }
 
     /// The mode in which it serves.
@@ -121,7 +140,7 @@ impl Srvr<'_> {
         field(self.0, SHUTTING_DOWN).is_some()
     }
 
-    /// The last leader that it has lost. Apache's servers and our earlier releases do not tell.
+    /// The last leader that it has lost. Apache's servers do not tell.
     #[must_use]
     pub fn loss(self) -> Option<Loss> {
         let mut parts = field(self.0, LAST_CHANGE)?.split('/');
@@ -231,7 +250,7 @@ pub struct Mntr<'a>(pub &'a str);
 
 impl Mntr<'_> {
     /// The number of other voters to which a voter has no election connection. `None` for an
-    /// observer, a server that does not serve, Apache's servers and our earlier releases.
+    /// observer, a server that does not serve, and Apache's servers.
     #[must_use]
     pub fn unreached_servers(self) -> Option<u32> {
         let (whole_lines, _) = self.0.rsplit_once('\n')?;
@@ -258,9 +277,6 @@ fn field<'a>(answer: &'a str, label: &str) -> Option<&'a str> {
 pub const NOT_SERVING: &str = "not currently serving";
 /// In `srvr`: the part of the version that tells our servers from Apache's.
 const OUR_NAME: &str = "zookeeper-node";
-/// In `srvr`: the date of our older builds, which report no epoch. The operator must still be able
-/// to update them.
-const BUILT_WITHOUT_EPOCH: &str = "built on 2026-11-24";
 /// In `srvr`: the label of the [`Mode`].
 pub const MODE: &str = "Mode:";
 /// In `srvr`: the word in place of a [`Mode`] on a server that answers reads without a quorum.

@@ -75,9 +75,10 @@ pub fn addresses(text: &str) -> Option<Vec<(String, u16)>> {
 }
 
 /// The state of a member of a site. docs/reference/sites.md#the-states-of-a-member has the table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MemberState {
     /// It serves nobody: it has no data yet, or is between two of home's voters.
+    #[default]
     Joining,
     /// It serves all clients.
     InSync,
@@ -101,6 +102,10 @@ impl MemberState {
         (Self::Leaving, "leaving"),
     ];
 
+    fn named(word: &str) -> Option<Self> {
+        Some(Self::WORDS.into_iter().find(|(_, name)| *name == word)?.0)
+    }
+
     /// True if clients can read old data from it.
     #[must_use]
     pub fn is_stale(self) -> bool {
@@ -117,8 +122,8 @@ pub struct Progress {
     pub lag: u64,
     /// It has every write that is older than this.
     pub behind_ms: u64,
-    /// Its state; `None` if release 0.5.0 has sent the line, or has passed it on.
-    pub state: Option<MemberState>,
+    /// Its state.
+    pub state: MemberState,
 }
 
 impl Progress {
@@ -127,10 +132,7 @@ impl Progress {
             serves: words.next()? == SERVING,
             lag: words.next()?.parse().ok()?,
             behind_ms: words.next()?.parse().ok()?,
-            state: words.next().and_then(|word| {
-                let mut all = MemberState::WORDS.into_iter();
-                Some(all.find(|it| it.1 == word)?.0)
-            }),
+            state: words.next().and_then(MemberState::named)?,
         })
     }
 }
@@ -140,7 +142,7 @@ impl fmt::Display for Progress {
         let serves = if self.serves { SERVING } else { "waiting" };
         write!(f, "{serves} {} {}", self.lag, self.behind_ms)?;
         let mut all = MemberState::WORDS.into_iter();
-        let state = all.find(|it| Some(it.0) == self.state);
+        let state = all.find(|it| it.0 == self.state);
         state.map_or(Ok(()), |(_, word)| write!(f, " {word}"))
     }
 }
@@ -163,6 +165,12 @@ impl Hello {
     #[must_use]
     pub fn parse(line: &str) -> Option<Self> {
         Self::read(&mut line.split_whitespace())
+    }
+
+    /// True if the line is that of a site before [`FLOOR`](crate::FLOOR), which names no state.
+    #[must_use]
+    pub fn is_below_floor(line: &str) -> bool {
+        Self::parse(line).is_none() && Self::parse(&format!("{line} joining")).is_some()
     }
 
     fn read(words: &mut SplitWhitespace<'_>) -> Option<Self> {
@@ -402,9 +410,9 @@ mod tests {
     #[test]
     fn lines_come_back_whole_or_not_at_all() {
         let hello = Hello::parse("report 235 1f serving 12 3400 behind later words").unwrap();
-        assert_eq!(hello.progress.state, Some(MemberState::Behind));
-        let older = Hello::parse("report 235 1f serving 12 3400").unwrap();
-        assert_eq!(older.progress.state, None);
+        assert_eq!(hello.progress.state, MemberState::Behind);
+        assert!(Hello::is_below_floor("report 235 1f serving 12 3400"));
+        assert!(!Hello::is_below_floor("GET / HTTP/1.1"));
         let contact = HomeContact {
             reply: Reply::parse("outdated 0x100000002").unwrap(),
             age_ms: None,

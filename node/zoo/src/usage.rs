@@ -1,5 +1,5 @@
-//! The lines of `srvr` that tell how busy a member of an ensemble is. Apache's servers and our
-//! earlier releases do not have them.
+//! The lines of `srvr` that tell how busy a member of an ensemble is. Apache's servers do not
+//! have them.
 
 /// The load on one server, and what it takes up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -17,12 +17,11 @@ pub struct Usage {
     pub disk_bytes: u64,
     /// The room that is left for them, if the file system tells.
     pub free_bytes: Option<u64>,
-    /// The memory of tree and sessions. `None` before 0.4.0, and if the server sets them no limit.
+    /// The memory of tree and sessions. `None` if the server sets them no limit.
     pub tree: Option<Fill>,
-    /// The memory that the process may take. `None` before 0.4.0.
+    /// The memory that the process may take.
     pub memory_limit_bytes: Option<u64>,
-    /// True if that is all of the machine's, because nothing limits the process. False before
-    /// 0.5.0.
+    /// True if that is all of the machine's, because nothing limits the process.
     pub has_no_memory_limit: bool,
 }
 

@@ -3,21 +3,23 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use operator_model::crd::maintenance::{IntOrString, REPLACE_FILE};
+use operator_model::crd::maintenance::REPLACE_FILE;
 use operator_model::crd::spec::Retention;
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use operator_model::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use operator_model::plan::{Step, rebalance::Round, written_by};
 use operator_model::resolve::{Facts, resolve};
 use operator_model::status::Now;
-use operator_model::wanted::cluster::Cluster;
+use operator_model::wanted::accepted::keep_sessions;
 use operator_model::wanted::desired::{Desired, desired};
-use operator_model::wanted::earlier::keep_sessions;
 use operator_model::wanted::live;
 use operator_model::wanted::render::{
     NO_NEW_HISTORY, kept_session_secret, peer_type, session_secret, super_digest,
 };
-use operator_reconcile::backend::{Backend, BackendError, ask_all, leader_first, removal, rewrite};
+use operator_model::wanted::valid_spec::ValidSpec;
+use operator_reconcile::backend::{
+    Backend, BackendError, ask_all, leader_first, refuse_below_floor, removal, rewrite,
+};
 use operator_reconcile::contact::Contact;
 use operator_reconcile::move_leader::move_leader;
 use operator_reconcile::observed::http::{ask_disks, get};
@@ -122,10 +124,7 @@ impl LocalBackend {
     /// Sets the object that the status belongs to.
     pub(crate) fn set_ensemble(&mut self, ensemble: &ZooKeeperEnsemble) {
         if self.ensemble.as_ref().map(|own| &own.metadata) != Some(&ensemble.metadata) {
-            let stored = self.ensemble.insert(ensemble.clone());
-            // Release 0.5.0 would refuse the whole folder for a percentage.
-            let share = &mut stored.spec.update_policy.max_observers_at_once;
-            share.take_if(|it| matches!(it, IntOrString::String(_)));
+            self.ensemble = Some(ensemble.clone());
         }
     }
 
@@ -374,12 +373,12 @@ impl LocalBackend {
     /// Combines the members' records, processes, files and answers.
     fn find(
         &mut self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         mut reports: BTreeMap<ServerId, Report>,
         files: &BTreeMap<ServerId, String>,
     ) -> Observed {
         let initial = self.record.as_ref().map(|record| record.initial.clone());
-        let wanted = desired(cluster);
+        let wanted = desired(spec);
         let mut observed = Observed {
             initial,
             remembered: self.remembered(),
@@ -419,7 +418,7 @@ impl LocalBackend {
         let leader = observed.leader().and_then(|id| reports.remove(&id));
         let leader = leader.filter(|report| report.answer.state == State::Leader);
         let reported = leader.and_then(|report| report.membership);
-        observed.set_committed(reported, &cluster.external, |id| self.address(id));
+        observed.set_committed(reported, &spec.external, |id| self.address(id));
         observed
     }
 
@@ -427,7 +426,7 @@ impl LocalBackend {
     /// from the certificates.
     fn keep_sites(
         &self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         observed: &mut Observed,
         files: &BTreeMap<ServerId, String>,
     ) -> Result<(), BackendError> {
@@ -442,7 +441,7 @@ impl LocalBackend {
         let secret = kept_session_secret(files.values());
         let secret = secret.unwrap_or_else(|| session_secret(&super_digest(&self.super_password)));
         let store = &self.certificates.store;
-        self.sites.offer(cluster, observed, store, &secret)
+        self.sites.offer(spec, observed, store, &secret)
     }
 
     /// Finds out what the members' disks hold. A server whose `dataDir` was emptied lacks its id,
@@ -483,7 +482,7 @@ impl LocalBackend {
 }
 
 impl Backend for LocalBackend {
-    async fn observe(&mut self, cluster: &Cluster) -> Result<Observed, BackendError> {
+    async fn observe(&mut self, spec: &ValidSpec) -> Result<Observed, BackendError> {
         self.check_processes();
         self.forget_deleted_members();
         self.certificates.read()?;
@@ -498,22 +497,23 @@ impl Backend for LocalBackend {
         let marks = files.values().filter_map(|it| mark_in(it));
         let mut facts = Facts {
             now: Now::now(),
-            found: self.find(cluster, reports, &files),
+            found: self.find(spec, reports, &files),
             marks: marks.map(str::to_owned).collect(),
             files,
             ..Facts::default()
         };
+        refuse_below_floor(&facts.found)?;
         if let Some(ensemble) = &self.ensemble {
             facts.found.sites = self.sites.way(&ensemble.spec, self.ports())?;
         }
-        let known = resolve(cluster, &self.status, &facts);
-        facts.source = ask_source(cluster, &known, async |it| ask(&it).await).await;
+        let known = resolve(spec, &self.status, &facts);
+        facts.source = ask_source(spec, &known, async |it| ask(&it).await).await;
         facts.disks = self.ask_disks(&known).await;
         let ports = self.ports();
-        (facts.seed, facts.backup) = self.tasks.keep(&self.dir, ports, cluster, &known).await;
-        facts.certificates = self.certificates.review(cluster, &known, &loaded);
-        let mut observed = resolve(cluster, &self.status, &facts);
-        self.keep_sites(cluster, &mut observed, &facts.files)?;
+        (facts.seed, facts.backup) = self.tasks.keep(&self.dir, ports, spec, &known).await;
+        facts.certificates = self.certificates.review(spec, &known, &loaded);
+        let mut observed = resolve(spec, &self.status, &facts);
+        self.keep_sites(spec, &mut observed, &facts.files)?;
         Ok(observed)
     }
 
@@ -548,7 +548,7 @@ impl Backend for LocalBackend {
 
     async fn execute(
         &mut self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         desired: &Desired,
         observed: &Observed,
         step: &Step,
@@ -576,7 +576,7 @@ impl Backend for LocalBackend {
                     self.address(id)
                         .or_else(|| Some(listed(id)?.address.clone()))
                 };
-                let lines = written_by(step, cluster, observed, |id| {
+                let lines = written_by(step, spec, observed, |id| {
                     address_of(id).expect("a step names only members and listed servers")
                 });
                 self.reconfigure(observed, rewrite(&lines, *version)).await
@@ -598,10 +598,10 @@ impl Backend for LocalBackend {
             Step::Replace { id, .. } => self.retire(*id, Retention::Retain),
             // This backend cannot limit the size of a folder.
             Step::GrowVolume { .. } => Ok(()),
-            Step::Certify(step) => self.certificates.certify(cluster, step),
+            Step::Certify(step) => self.certificates.certify(spec, step),
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
-            Step::Seat(_) | Step::Resize { .. } | Step::Withdraw { .. } => {
+            Step::Seat(_) | Step::Resize { .. } => {
                 unreachable!("no pod is observed here")
             }
             Step::Seed { .. } => self.seed(observed),

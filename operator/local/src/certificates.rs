@@ -14,7 +14,7 @@ use operator_model::certificates::{CertSecret, Files, Reports, Store, TRUST_FILE
 use operator_model::membership::Address;
 use operator_model::stage::TlsStage;
 use operator_model::status::Now;
-use operator_model::wanted::cluster::Cluster;
+use operator_model::wanted::valid_spec::ValidSpec;
 use operator_reconcile::backend::BackendError;
 use operator_reconcile::contact::Contact;
 use operator_reconcile::observed::Observed;
@@ -60,21 +60,14 @@ impl Folder {
     /// gives way once.
     pub(crate) fn review(
         &mut self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         observed: &Observed,
         reports: &Reports,
     ) -> Certificates {
         let services = ["localhost", MEMBER_NAME].map(str::to_owned);
         Certificates {
             has_failed: std::mem::take(&mut self.has_failed),
-            ..review(
-                cluster,
-                &self.store,
-                observed,
-                reports,
-                &services,
-                Now::now(),
-            )
+            ..review(spec, &self.store, observed, reports, &services, Now::now())
         }
     }
 
@@ -86,7 +79,7 @@ impl Folder {
 
     pub(crate) fn certify(
         &mut self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         step: &CertStep,
     ) -> Result<(), BackendError> {
         self.has_failed = true;
@@ -94,7 +87,7 @@ impl Folder {
             let words = "cert-manager only exists on Kubernetes; remove spec.tls.issuerRef";
             return Err(BackendError::Refused(words.into()));
         }
-        for (secret, files) in self.store.after(cluster, step, Now::now())? {
+        for (secret, files) in self.store.after(spec, step, Now::now())? {
             let path = self.secret(secret);
             write_all(&path, &files)
                 .map_err(BackendError::io(format!("writing {}", path.display())))?;

@@ -7,7 +7,7 @@ use std::io::{IsTerminal, Write as _, stdout};
 use operator_model::crd::ZooKeeperEnsembleStatus;
 use operator_model::crd::status::MemberStatus;
 use operator_model::plan::{Plan, Step};
-use operator_model::wanted::cluster::Cluster;
+use operator_model::wanted::valid_spec::ValidSpec;
 
 /// Writes to standard output.
 #[derive(Debug)]
@@ -54,9 +54,9 @@ impl Console {
     }
 
     /// Updates the table. Without a terminal it prints what has changed.
-    pub(crate) fn show(&mut self, cluster: &Cluster, status: &ZooKeeperEnsembleStatus) {
+    pub(crate) fn show(&mut self, spec: &ValidSpec, status: &ZooKeeperEnsembleStatus) {
         if self.terminal {
-            let table = self.draw(cluster, status);
+            let table = self.draw(spec, status);
             if table != self.table {
                 self.redraw("", table);
             }
@@ -101,7 +101,7 @@ impl Console {
         }
     }
 
-    fn draw(&self, cluster: &Cluster, status: &ZooKeeperEnsembleStatus) -> String {
+    fn draw(&self, spec: &ValidSpec, status: &ZooKeeperEnsembleStatus) -> String {
         let mut table = String::new();
         let leader = status.leader.map_or(
             if status.is_standby() {
@@ -118,9 +118,9 @@ impl Console {
         let counts = format!(
             "{}/{} voters, {}/{} observers",
             status.ready_voters,
-            cluster.voters.replicas,
+            spec.voters.replicas,
             status.ready_observers,
-            cluster.observers.replicas
+            spec.observers.replicas
         );
         let mut row = |text: String| writeln!(table, "{text}").expect("a String takes all");
         row(format!(

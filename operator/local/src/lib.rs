@@ -200,20 +200,17 @@ async fn one_pass(
         last_pass,
         trouble,
     } = passes;
-    let (mut cluster, status) = (manifest.cluster().clone(), backend.previous());
-    if let Err(error) = backend
-        .sites
-        .complete(&mut cluster, status, manifest.file())
-    {
-        cluster.set_home(Err(error.to_string()));
+    let (mut spec, status) = (manifest.spec().clone(), backend.previous());
+    if let Err(error) = backend.sites.complete(&mut spec, status, manifest.file()) {
+        spec.set_home(Err(error.to_string()));
     }
-    let cluster = &resume(cluster, Some(status), &[], Default::default());
+    let spec = &resume(spec, Some(status), &[], Default::default());
     backend.set_ensemble(manifest.ensemble());
     let previous = backend.previous().clone();
     let (begun, now) = (Instant::now(), Now::now());
     let say = &mut |plan: &Plan| console.plan(plan);
     let error = trouble.as_deref();
-    let outcome = pass(cluster, backend, &previous, error, last_pass, now, say).await;
+    let outcome = pass(spec, backend, &previous, error, last_pass, now, say).await;
     metrics.pass_took(begun.elapsed());
     for note in backend.notes() {
         console.line(&note);
@@ -227,13 +224,13 @@ async fn one_pass(
         Ok(outcome) => outcome,
         Err(error) => {
             metrics.pass_failed(error.class().name());
-            board.show_stored(name, Some(cluster), backend.previous(), Some(&error));
+            board.show_stored(name, Some(spec), backend.previous(), Some(&error));
             tell(console, trouble, format!("cannot continue: {error}"));
             return PAUSE_ERROR;
         }
     };
-    console.show(cluster, &status);
-    board.show(name, cluster, &status, Figures::of(&observed), now);
+    console.show(spec, &status);
+    board.show(name, spec, &status, Figures::of(&observed), now);
     if let (Some(step), Some(done)) = (&plan.next, &done) {
         board.step(name, step, plan.cause.as_ref(), done, now);
     }

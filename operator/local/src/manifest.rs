@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use crate::folders::{folder, last_manifest};
 use operator_model::crd::{MANIFEST_FILE, ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
-use operator_model::wanted::cluster::Cluster;
-use operator_model::wanted::earlier::{as_accepted, validate_after};
+use operator_model::wanted::accepted::{as_accepted, validate_after};
 use operator_model::wanted::memory::Limit;
+use operator_model::wanted::valid_spec::ValidSpec;
 use operator_model::wanted::validate::{Problem, decode, parse};
 
 /// The manifest in force, and the file that it was read from.
@@ -17,7 +17,7 @@ pub(crate) struct Manifest {
     /// The file's content when last read, valid or not.
     text: String,
     ensemble: ZooKeeperEnsemble,
-    cluster: Cluster,
+    spec: ValidSpec,
 }
 
 /// The result of an edit.
@@ -39,7 +39,7 @@ impl Manifest {
             let last = last_manifest(&folder(dir, name))?;
             Some((as_accepted(&last)?, last.status.unwrap_or_default()))
         };
-        let (ensemble, cluster) = read(&text, before).map_err(|problems| {
+        let (ensemble, spec) = read(&text, before).map_err(|problems| {
             let line = |problem: &Problem| format!("{}: {problem}", file.display());
             problems.iter().map(line).collect::<Vec<_>>()
         })?;
@@ -47,7 +47,7 @@ impl Manifest {
             file: file.to_owned(),
             text,
             ensemble,
-            cluster,
+            spec,
         };
         manifest.set_generation(1);
         Ok(manifest)
@@ -59,7 +59,7 @@ impl Manifest {
     }
 
     pub(crate) fn name(&self) -> &str {
-        &self.cluster.name
+        &self.spec.name
     }
 
     pub(crate) fn file(&self) -> &Path {
@@ -70,8 +70,8 @@ impl Manifest {
         &self.ensemble
     }
 
-    pub(crate) fn cluster(&self) -> &Cluster {
-        &self.cluster
+    pub(crate) fn spec(&self) -> &ValidSpec {
+        &self.spec
     }
 
     /// True if [`poll`](Self::poll) would find another text.
@@ -86,25 +86,25 @@ impl Manifest {
             return None;
         }
         self.text = text;
-        let (ensemble, cluster) =
-            match read(&self.text, |_| Some((self.cluster.clone(), status.clone()))) {
-                Ok(read) => read,
-                Err(problems) => {
-                    return Some(Edit::Refused(
-                        problems.iter().map(ToString::to_string).collect(),
-                    ));
-                }
-            };
-        if cluster.name != self.cluster.name {
+        let (ensemble, spec) = match read(&self.text, |_| Some((self.spec.clone(), status.clone())))
+        {
+            Ok(read) => read,
+            Err(problems) => {
+                return Some(Edit::Refused(
+                    problems.iter().map(ToString::to_string).collect(),
+                ));
+            }
+        };
+        if spec.name != self.spec.name {
             let message = format!(
                 "metadata.name: this folder holds {:?}; run {:?} with a separate command",
-                self.cluster.name, cluster.name
+                self.spec.name, spec.name
             );
             return Some(Edit::Refused(vec![message]));
         }
-        let generation = self.cluster.generation.unwrap_or(0);
+        let generation = self.spec.generation.unwrap_or(0);
         let same = self.ensemble.spec == ensemble.spec;
-        (self.ensemble, self.cluster) = (ensemble, cluster);
+        (self.ensemble, self.spec) = (ensemble, spec);
         self.set_generation(if same { generation } else { generation + 1 });
         if same { None } else { Some(Edit::Accepted) }
     }
@@ -112,7 +112,7 @@ impl Manifest {
     /// Fills in the metadata that `status.yaml` shows.
     fn set_generation(&mut self, generation: i64) {
         self.ensemble.metadata.generation = Some(generation);
-        self.cluster.generation = Some(generation);
+        self.spec.generation = Some(generation);
         let file = std::path::absolute(&self.file).unwrap_or_else(|_| self.file.clone());
         let annotations = self.ensemble.metadata.annotations.get_or_insert_default();
         annotations.insert(MANIFEST_FILE.into(), file.display().to_string());
@@ -122,22 +122,22 @@ impl Manifest {
 /// `before` finds the manifest in force and its status by the ensemble's name.
 fn read(
     text: &str,
-    before: impl FnOnce(&str) -> Option<(Cluster, ZooKeeperEnsembleStatus)>,
-) -> Result<(ZooKeeperEnsemble, Cluster), Vec<Problem>> {
+    before: impl FnOnce(&str) -> Option<(ValidSpec, ZooKeeperEnsembleStatus)>,
+) -> Result<(ZooKeeperEnsemble, ValidSpec), Vec<Problem>> {
     let ensemble = parse(text)?;
     let before = ensemble.metadata.name.as_deref().and_then(before);
-    let cluster = validate_after(&ensemble, before.as_ref().map(|(it, _)| it))?;
+    let spec = validate_after(&ensemble, before.as_ref().map(|(it, _)| it))?;
     if let Some(problem) =
-        before.and_then(|(it, status)| Limit::Config.check_edit(&it, &cluster, &status))
+        before.and_then(|(it, status)| Limit::Config.check_edit(&it, &spec, &status))
     {
         return Err(vec![problem]);
     }
-    if cluster.sasl.is_some() {
+    if spec.sasl.is_some() {
         let (path, message) = (
             "spec.sasl".into(),
             "Secrets only exist on Kubernetes; remove it".into(),
         );
         return Err(vec![Problem { path, message }]);
     }
-    Ok((ensemble, cluster))
+    Ok((ensemble, spec))
 }

@@ -13,8 +13,8 @@ use crate::ports::Ports;
 use operator_model::certificates::{Files, Store, read_site_secret, seal_site_secret};
 use operator_model::crd::{ZooKeeperEnsembleSpec, ZooKeeperEnsembleStatus};
 use operator_model::membership::Role;
-use operator_model::wanted::cluster::Cluster;
 use operator_model::wanted::render::SESSION_SECRET;
+use operator_model::wanted::valid_spec::ValidSpec;
 use operator_reconcile::backend::BackendError;
 use operator_reconcile::observed::Observed;
 use operator_reconcile::observed::sites::Sites;
@@ -36,11 +36,11 @@ impl SiteFolders {
     /// it stops nobody.
     pub(crate) fn complete(
         &self,
-        cluster: &mut Cluster,
+        spec: &mut ValidSpec,
         status: &ZooKeeperEnsembleStatus,
         manifest: &Path,
     ) -> Result<(), BackendError> {
-        let Some(name) = cluster.site_secret(Some(status)) else {
+        let Some(name) = spec.site_secret(Some(status)) else {
             return Ok(());
         };
         let folder = manifest.with_file_name(name);
@@ -53,7 +53,7 @@ impl SiteFolders {
             write(&self.dir.join(COPY), files)?;
         }
         let found = found.map_err(|why| format!("the folder {} {why}", folder.display()));
-        cluster.set_home(found.map(|(home, _)| home));
+        spec.set_home(found.map(|(home, _)| home));
         Ok(())
     }
 
@@ -88,20 +88,20 @@ impl SiteFolders {
     /// Writes the Secrets of this ensemble's sites, and removes those of the sites that it has had.
     pub(crate) fn offer(
         &self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         observed: &Observed,
         store: &Store,
         session_secret: &str,
     ) -> Result<(), BackendError> {
-        for site in &cluster.sites {
-            if let Some(mut files) = store.site_files(cluster, observed, site) {
+        for site in &spec.sites {
+            if let Some(mut files) = store.site_files(spec, observed, site) {
                 seal_site_secret(&mut files, session_secret);
-                write(&self.dir.join(site.secret_name(&cluster.name)), &files)?;
+                write(&self.dir.join(site.secret_name(&spec.name)), &files)?;
             }
         }
         let records = observed.sites.records.iter();
-        let records = records.filter(|_| cluster.home.is_none());
-        for gone in records.filter(|it| cluster.sites.iter().all(|site| site.name != it.name)) {
+        let records = records.filter(|_| spec.home.is_none());
+        for gone in records.filter(|it| spec.sites.iter().all(|site| site.name != it.name)) {
             write(&self.dir.join(&gone.secret_name), &Files::new())?;
         }
         Ok(())

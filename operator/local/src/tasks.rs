@@ -12,8 +12,8 @@ use operator_model::membership::ServerId;
 use operator_model::plan::wants_shipper;
 use operator_model::stage::Clients;
 use operator_model::wanted::backup::{OWNER, SeedPlace, ShipPlace};
-use operator_model::wanted::cluster::Cluster;
 use operator_model::wanted::desired::hash_of;
+use operator_model::wanted::valid_spec::ValidSpec;
 use operator_reconcile::backend::BackendError;
 use operator_reconcile::observed::backup::{Backup, Task};
 use operator_reconcile::observed::http::{get, shipper_in};
@@ -61,21 +61,21 @@ impl Tasks {
         &mut self,
         dir: &Dir,
         mut ports: Ports,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         observed: &Observed,
     ) -> (Task, Backup) {
-        let seed = self.seed.state(seed_args(dir, cluster, observed));
-        if cluster.backup.is_some() && self.port.is_none() {
+        let seed = self.seed.state(seed_args(dir, spec, observed));
+        if spec.backup.is_some() && self.port.is_none() {
             self.port = ports.free();
         }
         let address = format!("127.0.0.1:{}", self.port.unwrap_or_default());
-        let wanted = ship_args(dir, &address, cluster, observed);
+        let wanted = ship_args(dir, &address, spec, observed);
         let (mut task, mut answer) = (self.shipper.state(wanted), None);
         if matches!(task, Task::Running | Task::Outdated | Task::Stopping) {
             answer = shipper_in(get(&address, "/state").await);
         }
         match task {
-            _ if cluster.paused => {}
+            _ if spec.paused => {}
             Task::Absent => {
                 // Only this folder has the password. A new one may get it later, and has nothing to
                 // ship until then.
@@ -140,17 +140,17 @@ impl Run {
 fn ship_args(
     dir: &Dir,
     listen: &str,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
 ) -> Option<Vec<String>> {
-    let backup = cluster
+    let backup = spec
         .backup
         .as_ref()
-        .filter(|_| wants_shipper(cluster, observed))?;
+        .filter(|_| wants_shipper(spec, observed))?;
     let voters = observed.known().into_iter().flat_map(|it| it.voters());
     let hosts = voters.filter_map(|id| Some(observed.members.get(&id)?.address.client()));
     let (hosts, dir) = (Vec::from_iter(hosts).join(","), dir.path().display());
-    let tls = (cluster.tls.stage.clients != Clients::Plain).then(|| format!("{dir}/tls/client"));
+    let tls = (spec.tls.stage.clients != Clients::Plain).then(|| format!("{dir}/tls/client"));
     Some(backup.ship_args(&ShipPlace {
         // Without members it only looks into the bucket. Its own address is sure to lead to no
         // other ensemble.
@@ -162,7 +162,7 @@ fn ship_args(
     }))
 }
 
-fn seed_args(dir: &Dir, cluster: &Cluster, observed: &Observed) -> Option<Vec<String>> {
+fn seed_args(dir: &Dir, spec: &ValidSpec, observed: &Observed) -> Option<Vec<String>> {
     let record = observed.recovery.seeding()?;
     let id = ServerId(record.member);
     let from = record
@@ -176,7 +176,7 @@ fn seed_args(dir: &Dir, cluster: &Cluster, observed: &Observed) -> Option<Vec<St
         zoo_cfg: zoo_cfg.to_str()?,
         address: &observed.members.get(&id)?.address,
     };
-    Some(cluster.source(record)?.seed_args(record, &place))
+    Some(spec.source(record)?.seed_args(record, &place))
 }
 
 /// The folder in `DIR` that stands for `backup.volume`.

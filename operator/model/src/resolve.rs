@@ -14,7 +14,7 @@ use crate::plan::take_over::resolve::OldSet;
 use crate::plan::{backup, canary, leader};
 use crate::stage::TlsStage;
 use crate::status::Now;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 use crate::wanted::working::Working;
 
 /// Everything that one pass has gathered. A first [`resolve`] tells whom to ask for the fields from
@@ -48,23 +48,23 @@ pub struct Facts {
 /// Continues a manifest where its ensemble is. `running` has the stages of the members, in case the
 /// status is lost.
 pub fn resume(
-    mut cluster: Cluster,
+    mut spec: ValidSpec,
     status: Option<&ZooKeeperEnsembleStatus>,
     running: &[TlsStage],
     progress: Progress,
-) -> Cluster {
-    cluster.place_sites(status);
-    cluster.join_home(status);
-    cluster.fit_tls_to_source(status);
-    cluster.tls.resume(status, running);
-    cluster.resume_take_over(progress);
-    cluster
+) -> ValidSpec {
+    spec.place_sites(status);
+    spec.join_home(status);
+    spec.fit_tls_to_source(status);
+    spec.tls.resume(status, running);
+    spec.resume_take_over(progress);
+    spec
 }
 
 /// Lets each mode correct what was found. `status` is the last one that was written.
-pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Facts) -> Observed {
+pub fn resolve(spec: &ValidSpec, status: &ZooKeeperEnsembleStatus, facts: &Facts) -> Observed {
     let mut observed = facts.found.clone();
-    observed.set_old_servers(cluster, &facts.old_set, &facts.files);
+    observed.set_old_servers(spec, &facts.old_set, &facts.files);
     observed.set_recovery(Recovery::recorded(status, facts.now));
     // A standby's first membership is empty, too, once it is scaled to 0.
     if status.follow.is_none() {
@@ -72,8 +72,8 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
     }
     observed.recovery.seed = facts.seed.clone();
     let marks = Vec::from_iter(facts.marks.iter().map(String::as_str));
-    observed.set_follow(cluster.follow.as_ref(), status.follow.as_ref(), &marks);
-    observed.set_home(cluster);
+    observed.set_follow(spec.follow.as_ref(), status.follow.as_ref(), &marks);
+    observed.set_home(spec);
     observed.sites.records.clone_from(&status.sites);
     for (id, file) in &facts.files {
         observed.note_standby_file(*id, file);
@@ -87,12 +87,12 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
     }
     observed.outdate_stale_standbys();
     observed.set_address_roles(status.server_ids.as_ref());
-    observed.set_absent(status.observers_before_update.map(|it| it as usize));
+    observed.set_excused(status.observers_before_update.map(|it| it as usize));
     observed.is_calm = leader::is_calm(&observed, status, facts.now);
-    observed.untried_roles = canary::untried_roles(cluster, status, &observed);
-    observed.edited_fields = Working::edited_fields(status, cluster);
+    observed.untried_roles = canary::untried_roles(spec, status, &observed);
+    observed.edited_fields = Working::edited_fields(status, spec);
     observed.backup = facts.backup.clone();
-    observed.backup_sources = backup::sources(cluster, status, &observed);
+    observed.backup_sources = backup::sources(spec, status, &observed);
     observed.certificates = facts.certificates.clone();
     observed
 }

@@ -21,9 +21,6 @@ pub struct TlsStage {
     pub clients: Clients,
 }
 
-/// The name that earlier releases offer.
-pub type Stage = TlsStage;
-
 /// The connections between servers.
 #[derive(
     JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize,

@@ -15,7 +15,7 @@ use crate::crd::sharing::{IdentityKind, Quota, QuotaSpec};
 use crate::membership::{Address, Membership, ServerId};
 use crate::observed::certificates::Holder;
 use crate::stage::Clients;
-use crate::wanted::cluster::{CONFINEMENT, Cluster};
+use crate::wanted::valid_spec::{CONFINEMENT, ValidSpec};
 use crate::wanted::validate::bytes;
 
 /// The application behind an access. Its names are safe in a path, a subject and a grant.
@@ -108,17 +108,17 @@ impl Tenant {
     }
 
     /// Checks that the ensemble lets it ask.
-    pub fn check_allowed(&self, cluster: &Cluster) -> Result<(), NotReady> {
+    pub fn check_allowed(&self, spec: &ValidSpec) -> Result<(), NotReady> {
         let Self { namespace, name } = self;
-        let is_own = *namespace == cluster.namespace;
-        let mut listed = cluster.access.iter().flat_map(|it| &it.namespaces);
-        if !(is_own && cluster.access.is_some() || listed.any(|it| it == "*" || it == namespace)) {
+        let is_own = *namespace == spec.namespace;
+        let mut listed = spec.access.iter().flat_map(|it| &it.namespaces);
+        if !(is_own && spec.access.is_some() || listed.any(|it| it == "*" || it == namespace)) {
             let message = format!(
                 "the ensemble does not allow this; its owner must add {namespace:?} to spec.access.namespaces"
             );
             return Err(NotReady::new(NOT_ALLOWED, message));
         }
-        let holder = name.strip_prefix(&format!("{}-", cluster.name));
+        let holder = name.strip_prefix(&format!("{}-", spec.name));
         match is_own && holder.and_then(Holder::named).is_some() {
             true => Err(NotReady::new(
                 NOT_ALLOWED,
@@ -204,15 +204,15 @@ impl Enforcement {
 
 /// The kind of identity: the `chosen` one, or else the best that the ensemble offers.
 pub fn identity_kind(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     chosen: Option<IdentityKind>,
 ) -> Result<IdentityKind, NotReady> {
     let refuse = |words: &str| Err(NotReady::new("WrongIdentity", words));
-    match (chosen, cluster.tls.target().clients) {
+    match (chosen, spec.tls.target().clients) {
         (Some(IdentityKind::Certificate), Clients::Plain) => refuse(
             "the ensemble has no TLS for clients; set its spec.tls, or identity: Password here",
         ),
-        (Some(IdentityKind::Password), Clients::TlsOnly) if !cluster.tls.anonymous_clients => {
+        (Some(IdentityKind::Password), Clients::TlsOnly) if !spec.tls.anonymous_clients => {
             refuse("the ensemble requires certificates; set identity: Certificate")
         }
         (Some(kind), _) => Ok(kind),
@@ -222,8 +222,8 @@ pub fn identity_kind(
 }
 
 /// The limits in force: the lower of what an access asks for and what the ensemble allows.
-pub fn quota(cluster: &Cluster, asked: &QuotaSpec) -> Quota {
-    let both = || cluster.access.iter().map(|it| &it.max_quota).chain([asked]);
+pub fn quota(spec: &ValidSpec, asked: &QuotaSpec) -> Quota {
+    let both = || spec.access.iter().map(|it| &it.max_quota).chain([asked]);
     let size = |it: &QuotaSpec| Some(bytes(it.bytes.as_ref()?)? as i64);
     Quota {
         nodes: both().filter_map(|it| it.nodes).min(),

@@ -8,24 +8,22 @@ use thiserror::Error;
 
 use crate::contact::Contact;
 use crate::move_leader::MoveError;
-use crate::observed::Observed;
 use crate::observed::query::Report;
+use crate::observed::{Member, Observed};
 use crate::reconfigure::{Change, ReconfigError};
 use operator_model::certificates::MintError;
 use operator_model::crd::ZooKeeperEnsembleStatus;
 use operator_model::membership::{Server, ServerId};
 use operator_model::plan::Step;
 use operator_model::plan::rebalance::Round;
-use operator_model::wanted::cluster::Cluster;
 use operator_model::wanted::desired::Desired;
+use operator_model::wanted::valid_spec::ValidSpec;
 
 /// Observes and changes an ensemble, and publishes its status.
 pub trait Backend {
     /// Reads everything that the planner needs.
-    fn observe(
-        &mut self,
-        cluster: &Cluster,
-    ) -> impl Future<Output = Result<Observed, BackendError>>;
+    fn observe(&mut self, spec: &ValidSpec)
+    -> impl Future<Output = Result<Observed, BackendError>>;
 
     /// Publishes the status. Does nothing if it has not changed.
     fn publish(
@@ -37,7 +35,7 @@ pub trait Backend {
     /// it succeeded.
     fn execute(
         &mut self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         desired: &Desired,
         observed: &Observed,
         step: &Step,
@@ -74,6 +72,23 @@ pub async fn ask_all<'a, F: Future<Output = Option<Report>>>(
         None
     });
     join_all(asked).await.into_iter().flatten().collect()
+}
+
+/// Stops a pass before it changes anything, if a member is too old for the planner's rules.
+pub fn refuse_below_floor(found: &Observed) -> Result<(), BackendError> {
+    let is_old = |member: &Member| {
+        member
+            .answer
+            .as_ref()
+            .is_some_and(|answer| answer.is_below_floor)
+    };
+    match found.members.iter().find(|(_, member)| is_old(member)) {
+        Some((id, _)) => Err(BackendError::Refused(format!(
+            "member {id} {}, with the operator of that release",
+            zoo::BELOW_FLOOR
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// The change that adds these lines, or replaces those of the same servers.

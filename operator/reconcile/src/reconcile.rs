@@ -5,8 +5,8 @@ use crate::observed::Observed;
 use operator_model::crd::ZooKeeperEnsembleStatus;
 use operator_model::plan::{Plan, plan, rebalance};
 use operator_model::status::{self, LastPass, Now};
-use operator_model::wanted::cluster::Cluster;
 use operator_model::wanted::desired::desired;
+use operator_model::wanted::valid_spec::ValidSpec;
 
 /// The result of a pass.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub struct Outcome {
 
 /// Observes, and then [`act`]s.
 pub async fn pass<B: Backend>(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     backend: &mut B,
     previous: &ZooKeeperEnsembleStatus,
     trouble: Option<&str>,
@@ -33,9 +33,9 @@ pub async fn pass<B: Backend>(
 ) -> Result<Outcome, BackendError> {
     let observed = Observed {
         unwatched: last_pass.is_broken(now),
-        ..backend.observe(cluster).await?
+        ..backend.observe(spec).await?
     };
-    let outcome = act(cluster, backend, observed, previous, trouble, now, say).await?;
+    let outcome = act(spec, backend, observed, previous, trouble, now, say).await?;
     last_pass.note(&outcome.status, now);
     Ok(outcome)
 }
@@ -43,7 +43,7 @@ pub async fn pass<B: Backend>(
 /// Plans from what was observed. The status is published before the step is taken, so that the
 /// intention is on record.
 pub async fn act<B: Backend>(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     backend: &mut B,
     observed: Observed,
     previous: &ZooKeeperEnsembleStatus,
@@ -51,21 +51,14 @@ pub async fn act<B: Backend>(
     now: Now,
     say: &mut dyn FnMut(&Plan),
 ) -> Result<Outcome, BackendError> {
-    let desired = desired(cluster);
-    let plan = plan(cluster, &desired, &observed);
-    let mut status = status::compute(cluster, &desired, &observed, &plan, previous, trouble, now);
-    let round = rebalance::follow(
-        cluster,
-        &observed,
-        &plan,
-        &mut status.rebalance,
-        trouble,
-        now,
-    );
+    let desired = desired(spec);
+    let plan = plan(spec, &desired, &observed);
+    let mut status = status::compute(spec, &desired, &observed, &plan, previous, trouble, now);
+    let round = rebalance::follow(spec, &observed, &plan, &mut status.rebalance, trouble, now);
     backend.publish(&status).await?;
     say(&plan);
     let done = match &plan.next {
-        Some(step) => Some(backend.execute(cluster, &desired, &observed, step).await),
+        Some(step) => Some(backend.execute(spec, &desired, &observed, step).await),
         None if round.is_empty() => None,
         None => Some(Box::pin(backend.shed(&round)).await),
     };

@@ -11,10 +11,10 @@ mod controller;
 mod ensemble;
 pub mod members;
 pub mod objects;
+pub mod objects_view;
 mod parts;
 mod recovery;
 mod schedule;
-pub mod seen;
 mod sites;
 mod solr;
 mod standby;
@@ -25,8 +25,8 @@ pub use ensemble::{context, owned, pass, shared};
 pub use schedule::queue;
 
 use crate::membership::{Address, ServerId};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::sasl::kerberos_image;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Settings that are the same for all ensembles.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,14 +53,14 @@ impl Settings {
     /// Fills in what an ensemble leaves to the operator. Call this before
     /// [`crate::wanted::desired::desired`], so that a new default image restarts the members like
     /// any other change of the image.
-    pub fn complete(&self, mut cluster: Cluster) -> Cluster {
-        let twin = kerberos_image(&self.node_image).filter(|_| cluster.uses_kerberos());
-        cluster.release_image = twin.or_else(|| Some(self.node_image.clone()));
-        cluster
+    pub fn complete(&self, mut spec: ValidSpec) -> ValidSpec {
+        let twin = kerberos_image(&self.node_image).filter(|_| spec.uses_kerberos());
+        spec.release_image = twin.or_else(|| Some(self.node_image.clone()));
+        spec
     }
 
     /// The address of a member.
-    pub fn address(&self, cluster: &Cluster, id: ServerId) -> Address {
-        objects::names::address(&cluster.name, &cluster.namespace, &self.cluster_domain, id)
+    pub fn address(&self, spec: &ValidSpec, id: ServerId) -> Address {
+        objects::names::address(&spec.name, &spec.namespace, &self.cluster_domain, id)
     }
 }

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use operator::membership::{Membership, Role, Server as Listed, ServerId};
-use operator::observed::follow::Position;
 use operator::observed::query::Report;
+use operator::observed::standby::Position;
 use operator::observed::{Answer, State};
 use operator::reconfigure::{Change, NO_AUTH, ReconfigError};
 use operator::wanted::render::{SUPER_DIGEST, super_digest};
@@ -407,7 +407,7 @@ impl World {
             Mode::Observing if led => State::Observer,
             _ => State::NotServing,
         };
-        let is_earlier = self.version_of(server).is_some_and(|it| it == ABRUPT_TAG);
+        let is_tagged = |tag| self.version_of(server).is_some_and(|own| own == tag);
         let answer = Answer {
             state,
             zxid: disk.zxid,
@@ -418,8 +418,8 @@ impl World {
             disk_blocked: full,
             usage: self.usage_of(server.id),
             version: self.version_of(server),
-            stops_at_once: is_earlier,
-            cannot_move_leader: is_earlier,
+            is_apache: is_tagged("apache"),
+            is_below_floor: is_tagged("0.5.0"),
             ..Answer::default()
         };
         Some(Report {
@@ -518,8 +518,6 @@ pub fn value_in<'a>(file: &'a str, key: &str) -> Option<&'a str> {
     lines.find_map(|line| line.strip_prefix(key)?.strip_prefix('='))
 }
 
-/// The tag of an image whose server does not leave the Services by itself.
-const ABRUPT_TAG: &str = "0.2.0";
 /// Twice `initLimit`, which is 40 s by default.
 const BARRED_TICKS: u32 = 20;
 /// Exit code of a server that finds its storage damaged.

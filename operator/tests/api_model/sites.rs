@@ -208,9 +208,9 @@ fn progress(serves: bool, behind_ms: u64) -> Progress {
         serves,
         lag: 0,
         behind_ms,
-        state: Some(match serves {
+        state: match serves {
             true => MemberState::InSync,
             false => MemberState::CutOff,
-        }),
+        },
     }
 }

@@ -8,7 +8,7 @@ use operator::kubernetes::objects::names;
 use operator::membership::{Membership, Role, ServerId};
 use operator::plan::Step;
 use operator::reconfigure::ReconfigError::NoQuorum;
-use operator::wanted::cluster::Cluster;
+use operator::wanted::valid_spec::ValidSpec;
 use serde_json::{Value, json};
 
 use super::api_model::{Crash, Key, Random, Server, Trouble, World};
@@ -104,8 +104,8 @@ async fn checked_step(sim: &mut Sim) -> Result<(), String> {
         return Ok(());
     };
     // These ensembles have a history of their own, so `follow` stops them like a suspension.
-    let stops_all = |it: &Cluster| it.suspended || it.follow.is_some();
-    let is_to_stop = last.cluster.as_ref().is_some_and(stops_all);
+    let stops_all = |it: &ValidSpec| it.suspended || it.follow.is_some();
+    let is_to_stop = last.spec.as_ref().is_some_and(stops_all);
     let is_listed = |id: &ServerId| committed.role(*id).is_some();
     let votes = |id: &ServerId| committed.role(*id) == Some(Role::Voter);
     let runs = |id: &ServerId| running.contains(id);

@@ -2,8 +2,8 @@
 //! schema allows. Specs that `validate` rejects are rejected here too, as the API server would do.
 
 use operator::crd::ZooKeeperEnsemble;
-use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::validate;
 use serde_json::{Map, Value, json};
 
@@ -40,7 +40,7 @@ impl Specs {
                 let schema = self.schema.clone();
                 change(&mut spec, &schema, "spec", random);
             }
-            if spec != *before && cluster(&spec).is_some() {
+            if spec != *before && valid(&spec).is_some() {
                 return spec;
             }
             self.refused += 1;
@@ -250,7 +250,7 @@ fn text(path: &str, random: &mut Random) -> String {
     }
 }
 
-fn cluster(spec: &Value) -> Option<Cluster> {
+fn valid(spec: &Value) -> Option<ValidSpec> {
     let object = json!({
         "apiVersion": "zookeeper.ensemble.dev/v1alpha1", "kind": "ZooKeeperEnsemble",
         "metadata": {"name": "demo", "namespace": "ns"}, "spec": spec,
@@ -267,16 +267,16 @@ fn the_status_keeps_the_whole_of_a_spec() {
     let mut spec = json!({});
     for _ in 0..depth::pick(100, 500) {
         spec = specs.next(&spec, &mut random);
-        let cluster = cluster(&spec).unwrap();
-        let text = serde_json::to_string(&cluster).unwrap();
-        let kept = Cluster {
-            name: cluster.name.clone(),
-            namespace: cluster.namespace.clone(),
-            generation: cluster.generation,
+        let valid_spec = valid(&spec).unwrap();
+        let text = serde_json::to_string(&valid_spec).unwrap();
+        let kept = ValidSpec {
+            name: valid_spec.name.clone(),
+            namespace: valid_spec.namespace.clone(),
+            generation: valid_spec.generation,
             ..serde_json::from_str(&text).unwrap()
         };
-        assert_eq!(kept, cluster, "{spec}");
+        assert_eq!(kept, valid_spec, "{spec}");
         // Otherwise all members would restart.
-        assert_eq!(desired(&kept), desired(&cluster), "{spec}");
+        assert_eq!(desired(&kept), desired(&valid_spec), "{spec}");
     }
 }

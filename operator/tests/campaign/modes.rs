@@ -2,13 +2,13 @@
 
 use operator::crd::maintenance::REPLACE_ANNOTATION;
 use operator::membership::ServerId;
-use operator::wanted::cluster::Cluster;
+use operator::wanted::valid_spec::ValidSpec;
 
 use super::api_model::{Key, Kind, SEATS, World, is_old};
 
 /// Checks that members have the seats that the spec asks for, and old servers the others.
-pub fn settled_seats(world: &World, cluster: &Cluster) -> Result<(), String> {
-    let left = SEATS.saturating_sub(cluster.take_over.as_ref().map_or(0, |it| it.seats));
+pub fn settled_seats(world: &World, spec: &ValidSpec) -> Result<(), String> {
+    let left = SEATS.saturating_sub(spec.take_over.as_ref().map_or(0, |it| it.seats));
     if world.replicas() != Some(left) {
         return Err(format!(
             "the StatefulSet has {:?} replicas",
@@ -41,10 +41,10 @@ pub fn settled_placeholders(world: &World) -> Result<(), String> {
 
 /// Checks that as many members follow the source as the spec asks for, and that none of them is to
 /// be replaced.
-pub fn settled_standby(world: &World, cluster: &Cluster) -> Result<(), String> {
-    let follow = cluster.follow.as_ref().unwrap();
+pub fn settled_standby(world: &World, spec: &ValidSpec) -> Result<(), String> {
+    let follow = spec.follow.as_ref().unwrap();
     let has_voters = follow.secret_name.is_none() || follow.allow_promotion;
-    let wanted = cluster.voters.replicas * usize::from(has_voters) + cluster.observers.replicas;
+    let wanted = spec.voters.replicas * usize::from(has_voters) + spec.observers.replicas;
     let servers = &world.ensemble.servers;
     // An operator whose cache has not shown the request yet is at rest, too.
     let is_asked = |id: &u32| {
@@ -61,8 +61,8 @@ pub fn settled_standby(world: &World, cluster: &Cluster) -> Result<(), String> {
 }
 
 /// Checks that each old host name leads to a server that serves.
-pub fn settled_aliases(world: &World, cluster: &Cluster) -> Result<(), String> {
-    if cluster.aliases.iter().all(|it| it.service != "zk-headless") {
+pub fn settled_aliases(world: &World, spec: &ValidSpec) -> Result<(), String> {
+    if spec.aliases.iter().all(|it| it.service != "zk-headless") {
         return Ok(());
     }
     let serving = world.ensemble.servers.values();
@@ -79,8 +79,8 @@ pub fn settled_aliases(world: &World, cluster: &Cluster) -> Result<(), String> {
 }
 
 /// True if a pod that is no member may be left from a take-over.
-pub fn may_stay(world: &World, cluster: &Cluster, pod: &Key) -> bool {
+pub fn may_stay(world: &World, spec: &ValidSpec, pod: &Key) -> bool {
     let has_set = world.replicas().is_some();
-    pod.name.starts_with("zk-") && (has_set || cluster.take_over.is_some())
+    pod.name.starts_with("zk-") && (has_set || spec.take_over.is_some())
         || pod.name.starts_with("set-aside-") && has_set
 }

@@ -15,12 +15,12 @@ use kube::{Client, Resource, ResourceExt};
 use operator::backend::BackendError;
 use operator::contact::Contact;
 use operator::crd::ZooKeeperEnsemble;
-use operator::kubernetes::context::{Context, Memory, View};
+use operator::kubernetes::context::{Context, ReconcileCache, View};
 use operator::kubernetes::members::Members;
 use operator::kubernetes::objects::monitor::PodMonitor;
+use operator::kubernetes::objects_view::ObjectsView;
 use operator::kubernetes::owned::{Owned, OwnedObject};
 use operator::kubernetes::pass::{Outcome, pass};
-use operator::kubernetes::seen::Seen;
 use operator::membership::ServerId;
 use operator::move_leader::MoveError;
 use operator::observed::State;
@@ -47,7 +47,7 @@ pub enum Watch {
 pub struct Operator {
     pub life: Life,
     pub context: Context<Reached>,
-    memory: Memory,
+    memory: ReconcileCache,
     cache: Cache,
     watch: Watch,
     random: Random,
@@ -160,7 +160,7 @@ impl Operator {
         Self {
             context,
             life,
-            memory: Memory::default(),
+            memory: ReconcileCache::default(),
             cache,
             watch,
             random,
@@ -218,7 +218,7 @@ impl Operator {
                 .find(|(name, _)| *name == resource)
                 .map_or(&[][..], |(_, list)| list)
         };
-        let seen = Seen {
+        let seen = ObjectsView {
             pods: of("pods").iter().map(typed::<Pod>).collect(),
             claims: of("persistentvolumeclaims")
                 .iter()
@@ -226,7 +226,7 @@ impl Operator {
                 .collect(),
             configs: of("configmaps").iter().map(typed::<ConfigMap>).collect(),
             nodes: of("nodes").iter().map(typed::<Node>).collect(),
-            ..Seen::default()
+            ..ObjectsView::default()
         };
         let mut owned = Owned::new();
         note::<Service>(&mut owned, of("services"));

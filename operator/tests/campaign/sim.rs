@@ -9,7 +9,7 @@ use operator::crd::spec::StorageSpec;
 use operator::kubernetes::pass::Outcome;
 use operator::membership::{Membership, Role, ServerId};
 use operator::plan::{Plan, Reason};
-use operator::wanted::cluster::Cluster;
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::validate;
 use serde_json::{Value, json};
 
@@ -250,7 +250,7 @@ impl World {
     }
 
     /// The target state, from the spec.
-    pub fn wanted(&self) -> Result<Cluster, String> {
+    pub fn wanted(&self) -> Result<ValidSpec, String> {
         let object = self.ensemble_object().ok_or("there is no ensemble")?;
         let ensemble: ZooKeeperEnsemble =
             serde_json::from_value(object.clone()).map_err(|error| error.to_string())?;
@@ -315,28 +315,28 @@ pub fn ensemble_key() -> Key {
 
 /// Checks that the world matches the spec.
 pub fn settled(world: &World) -> Result<(), String> {
-    let cluster = world.wanted()?;
-    let finish = cluster.take_over.as_ref().map(|it| it.finish);
+    let spec = world.wanted()?;
+    let finish = spec.take_over.as_ref().map(|it| it.finish);
     match (finish, &world.ensemble.committed) {
-        (Some(false), _) => modes::settled_seats(world, &cluster)?,
-        (None, None) if cluster.follow.is_some() => modes::settled_standby(world, &cluster)?,
-        _ => settled_members(world, &cluster)?,
+        (Some(false), _) => modes::settled_seats(world, &spec)?,
+        (None, None) if spec.follow.is_some() => modes::settled_standby(world, &spec)?,
+        _ => settled_members(world, &spec)?,
     }
     if finish == Some(true) {
         modes::settled_placeholders(world)?;
     }
-    modes::settled_aliases(world, &cluster)?;
+    modes::settled_aliases(world, &spec)?;
     settled_status(world)
 }
 
-fn settled_members(world: &World, cluster: &Cluster) -> Result<(), String> {
+fn settled_members(world: &World, spec: &ValidSpec) -> Result<(), String> {
     let committed = world.ensemble.committed.clone().unwrap_or_default();
     for role in [Role::Voter, Role::Observer] {
         let members = world.members(role);
-        if members.len() != cluster.role(role).replicas {
+        if members.len() != spec.role(role).replicas {
             return Err(format!(
                 "{members:?} are {role}s, and {} are wanted",
-                cluster.role(role).replicas
+                spec.role(role).replicas
             ));
         }
         if let Some(down) = members.iter().find(|id| !world.serves(**id)) {
@@ -356,8 +356,8 @@ fn settled_members(world: &World, cluster: &Cluster) -> Result<(), String> {
         .store
         .all("pods")
         .filter(|(_, pod)| !stranded(pod))
-        .filter(|(key, _)| !modes::may_stay(world, cluster, key))
-        .filter(|(key, _)| cluster.backup.is_none() || key.name != "demo-backup")
+        .filter(|(key, _)| !modes::may_stay(world, spec, key))
+        .filter(|(key, _)| spec.backup.is_none() || key.name != "demo-backup")
         .count();
     if pods != committed.servers.len() {
         return Err(format!(
@@ -365,8 +365,8 @@ fn settled_members(world: &World, cluster: &Cluster) -> Result<(), String> {
             committed.servers.len()
         ));
     }
-    settled_objects(world, cluster, &committed)?;
-    settled_shared(world, cluster)
+    settled_objects(world, spec, &committed)?;
+    settled_shared(world, spec)
 }
 
 fn settled_status(world: &World) -> Result<(), String> {
@@ -403,8 +403,8 @@ fn settled_status(world: &World) -> Result<(), String> {
     Ok(())
 }
 
-fn settled_objects(world: &World, cluster: &Cluster, committed: &Membership) -> Result<(), String> {
-    let mut complete = world.settings.complete(cluster.clone());
+fn settled_objects(world: &World, spec: &ValidSpec, committed: &Membership) -> Result<(), String> {
+    let mut complete = world.settings.complete(spec.clone());
     let status = world.ensemble_object().map(|it| it["status"].clone());
     let status =
         serde_json::from_value(status.unwrap_or_default()).map_err(|error| error.to_string())?;
@@ -436,7 +436,7 @@ fn settled_objects(world: &World, cluster: &Cluster, committed: &Membership) -> 
         let labels: BTreeMap<String, Value> = labels
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
-        let wanted = cluster.role(server.role).pod.labels.iter();
+        let wanted = spec.role(server.role).pod.labels.iter();
         let wanted = wanted.filter(|(key, _)| given(key));
         if labels
             != wanted
@@ -454,9 +454,9 @@ fn settled_objects(world: &World, cluster: &Cluster, committed: &Membership) -> 
                 "the claim of member {id} says that it has no volume"
             ));
         }
-        settled_volumes(&cluster.role(server.role).storage, claim, pod)
+        settled_volumes(&spec.role(server.role).storage, claim, pod)
             .map_err(|why| format!("member {id} {why}"))?;
-        let wanted = &cluster.role(server.role).storage.size.0;
+        let wanted = &spec.role(server.role).storage.size.0;
         let size = claim["status"]["capacity"]["storage"]
             .as_str()
             .unwrap_or_default();
@@ -484,10 +484,10 @@ fn settled_volumes(wanted: &StorageSpec, claim: &Value, pod: &Value) -> Result<(
 }
 
 /// Checks that the shared objects exist if they should, and only then.
-fn settled_shared(world: &World, cluster: &Cluster) -> Result<(), String> {
+fn settled_shared(world: &World, valid_spec: &ValidSpec) -> Result<(), String> {
     let spec = &world.ensemble_object().ok_or("there is no ensemble")?["spec"];
     let enabled = |what: &str| spec[what]["enabled"] != json!(false);
-    let (voters, observers) = (cluster.voters.replicas, cluster.observers.replicas);
+    let (voters, observers) = (valid_spec.voters.replicas, valid_spec.observers.replicas);
     let budgets = enabled("podDisruptionBudget");
     let wanted = [
         ("services", "demo-headless", true),

@@ -96,25 +96,16 @@ fn changes() -> Vec<Scenario> {
 
 /// Changes that begin or end in the pods that run.
 fn running_pods() -> Vec<Scenario> {
-    vec![
-        scenario(
-            "memory and log level change in place",
-            spec(3, 0),
-            vec![converge("both", |world| {
-                world.edit_spec(|spec| {
-                    spec["resources"] = json!({"requests": {"cpu": "1", "memory": "1Gi"}});
-                    spec["config"]["logLevel"] = json!("debug");
-                })
-            })],
-        ),
-        scenario(
-            "servers that stop at once are updated",
-            json!({"voters": {"replicas": 3}, "image": "node:0.2.0"}),
-            vec![converge("image", |world| {
-                world.edit_spec(|spec| spec["image"] = json!("node:2"))
-            })],
-        ),
-    ]
+    vec![scenario(
+        "memory and log level change in place",
+        spec(3, 0),
+        vec![converge("both", |world| {
+            world.edit_spec(|spec| {
+                spec["resources"] = json!({"requests": {"cpu": "1", "memory": "1Gi"}});
+                spec["config"]["logLevel"] = json!("debug");
+            })
+        })],
+    )]
 }
 
 fn budget() -> Key {

@@ -3,12 +3,12 @@
 
 use operator::observed::Observed;
 use operator::plan::carry_out;
-use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::{parse, validate};
 
 /// The ensemble with this `spec`, in YAML without its braces.
-pub(crate) fn cluster(spec: &str) -> Cluster {
+pub(crate) fn valid(spec: &str) -> ValidSpec {
     let text = format!(
         "{{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {{name: demo}}, spec: {{{spec}}}}}"
     );
@@ -18,8 +18,8 @@ pub(crate) fn cluster(spec: &str) -> Cluster {
 }
 
 /// The planner's view of an ensemble once all steps are carried out.
-pub(crate) fn at_rest(cluster: &Cluster) -> Observed {
+pub(crate) fn at_rest(spec: &ValidSpec) -> Observed {
     let mut world = Observed::default();
-    carry_out(cluster, &desired(cluster), &mut world);
+    carry_out(spec, &desired(spec), &mut world);
     world
 }

@@ -7,7 +7,7 @@ metadata:
     note: b
     zookeeper.ensemble.dev/given: '{"labels":{"team":"c"},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true","note":"b"},"tolerations":[{"key":"only","operator":"Exists"}]}'
     zookeeper.ensemble.dev/manifest-hash: 9f17e9b24c
-    zookeeper.ensemble.dev/pod-hash: a7875cfdd5
+    zookeeper.ensemble.dev/pod-hash: 39cb16f5f4
     zookeeper.ensemble.dev/shape-hash: a3ca6ac9a9
     zookeeper.ensemble.dev/template-hash: f9058c4954
   labels:
@@ -66,11 +66,10 @@ spec:
       name: http-metrics
       protocol: TCP
     readinessProbe:
-      exec:
-        command:
-        - /zookeeper-node
-        - ready
       failureThreshold: 2
+      httpGet:
+        path: /ready
+        port: 7000
       periodSeconds: 2
       timeoutSeconds: 5
     resources:

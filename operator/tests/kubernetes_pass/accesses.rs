@@ -12,7 +12,7 @@ use node_client::{Builder, Client, CreateMode, Endpoint};
 use operator::certificates::Certificate;
 use operator::contact::Contact;
 use operator::kubernetes::access::pass::pass;
-use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::context::{Context, ReconcileCache};
 use operator::kubernetes::members::Members;
 use operator::kubernetes::queue::Key;
 use operator::observed::query::Report;
@@ -346,9 +346,13 @@ impl Scene {
 
     async fn change(&self, field: &str, value: Value) {
         self.api.edit(ENSEMBLE, |it| it["spec"][field] = value);
-        Box::pin(one_pass(&self.api, &self.silent, &mut Memory::default()))
-            .await
-            .unwrap();
+        Box::pin(one_pass(
+            &self.api,
+            &self.silent,
+            &mut ReconcileCache::default(),
+        ))
+        .await
+        .unwrap();
     }
 
     async fn delete_with_data(&self) {
@@ -388,7 +392,7 @@ impl Scene {
 
 /// Takes steps until the only member has a pod.
 pub(super) async fn start(api: &Api, ctx: &Context<Silent>) {
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     while !api.has("pods/demo-1") {
         Box::pin(super::step(api, ctx, &mut memory)).await;
     }

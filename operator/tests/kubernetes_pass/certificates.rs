@@ -2,7 +2,7 @@
 //! read from files.
 
 use operator::backend::Class;
-use operator::kubernetes::context::Memory;
+use operator::kubernetes::context::ReconcileCache;
 use serde_json::json;
 
 use super::{Api, ENSEMBLE, Silent, begin, one_pass, plain, step};
@@ -10,7 +10,7 @@ use super::{Api, ENSEMBLE, Silent, begin, one_pass, plain, step};
 #[tokio::test]
 async fn a_cluster_without_cert_manager_is_told_so() {
     let (api, ctx) = begin();
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     api.edit(ENSEMBLE, |it| {
         it["spec"]["tls"] = json!({"issuerRef": {"name": "corporate"}})
     });
@@ -27,7 +27,7 @@ async fn a_cluster_without_cert_manager_is_told_so() {
 
 /// Takes steps until the only member has a pod, and returns its `zoo.cfg`.
 async fn started(api: &Api, ctx: &super::Context<Silent>) -> String {
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     while !api.was_sent("create pods") {
         step(api, ctx, &mut memory).await;
     }
@@ -39,7 +39,7 @@ async fn started(api: &Api, ctx: &super::Context<Silent>) -> String {
 async fn with_tls_an_older_ensemble_has_no_secret_in_a_config_map_and_sessions_outlast_the_way_back()
  {
     let (api, ctx) = begin();
-    step(&api, &ctx, &mut Memory::default()).await;
+    step(&api, &ctx, &mut ReconcileCache::default()).await;
     api.edit(ENSEMBLE, |it| it["status"]["tls"] = json!(null));
     let session = |file: &str| {
         file.lines()

@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 
 use operator::contact::Contact;
-use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::context::{Context, ReconcileCache};
 use operator::kubernetes::members::Members;
 use operator::membership::{Membership, ServerId};
 use operator::observed::query::Report;
@@ -18,13 +18,17 @@ async fn a_restart_that_fails_is_tried_again() {
     let (api, mut ctx) = begin();
     ctx.settings.cluster_domain = "wrong.domain".into();
     for _ in 0..3 {
-        one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+        one_pass(&api, &ctx, &mut ReconcileCache::default())
+            .await
+            .unwrap();
     }
     // The member looks for itself under a name that does not resolve.
     ctx.settings.cluster_domain = "cluster.local".into();
     api.refuse("delete pods/demo-1", 403);
     for _ in 0..2 {
-        let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+        let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default())
+            .await
+            .unwrap();
         assert_eq!(outcome.plan.to_string(), "restart member 1");
         assert!(outcome.done.unwrap().is_err());
     }
@@ -63,7 +67,9 @@ impl Members for Alone {
 async fn a_lone_voter_gets_its_right_name_before_another_one_starts() {
     let (api, ctx) = begin();
     for _ in 0..2 {
-        one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+        one_pass(&api, &ctx, &mut ReconcileCache::default())
+            .await
+            .unwrap();
     }
     api.edit("pods/demo-1", |pod| {
         pod["status"] = json!({"podIP": "10.0.0.1"})
@@ -73,7 +79,9 @@ async fn a_lone_voter_gets_its_right_name_before_another_one_starts() {
     });
     let ctx = Context::new(api.client(), Alone(Mutex::default()), ctx.settings);
     while ctx.members.0.lock().unwrap().is_empty() {
-        let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+        let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default())
+            .await
+            .unwrap();
         assert!(outcome.done.is_some(), "{:?}", outcome.plan);
     }
     let host = "demo-1.demo-headless.ns.svc.cluster.local";

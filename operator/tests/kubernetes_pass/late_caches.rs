@@ -1,6 +1,6 @@
 //! The cache of ensembles lags behind the cache of claims, or the other way round.
 
-use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::context::{Context, ReconcileCache};
 use operator::kubernetes::pass::pass;
 use operator::plan::Step;
 use serde_json::json;
@@ -9,12 +9,12 @@ use super::host_names::Alone;
 use super::{Api, ENSEMBLE, Silent, begin, now, one_pass, step};
 
 /// An ensemble whose data is deleted with it, and whose status no longer changes.
-async fn owner_of_its_data() -> (Api, Context<Silent>, Memory) {
+async fn owner_of_its_data() -> (Api, Context<Silent>, ReconcileCache) {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
         it["spec"]["storage"] = json!({"whenDeleted": "Delete"})
     });
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     for _ in 0..4 {
         one_pass(&api, &ctx, &mut memory).await.unwrap();
     }
@@ -47,7 +47,9 @@ async fn data_that_is_to_be_retained_stays_so_though_the_cache_shows_the_spec_be
         it["spec"]["storage"]["whenDeleted"] = json!("Retain")
     });
     // Another replica of the operator has applied the change.
-    one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     assert!(!is_owned(&api));
     pass(&ctx, cached, api.view(), &mut memory, now())
         .await
@@ -59,7 +61,7 @@ async fn data_that_is_to_be_retained_stays_so_though_the_cache_shows_the_spec_be
 async fn a_new_ensemble_does_not_take_over_data_that_was_deleted_before_it() {
     let (api, ctx) = begin();
     let again = api.object(ENSEMBLE);
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     for _ in 0..2 {
         step(&api, &ctx, &mut memory).await;
     }

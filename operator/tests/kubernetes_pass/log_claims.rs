@@ -1,6 +1,6 @@
 //! A new member gets the claim of its data, but not that of its log.
 
-use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::context::{Context, ReconcileCache};
 use serde_json::json;
 
 use super::host_names::Alone;
@@ -12,7 +12,7 @@ async fn a_lone_claim_of_a_voter_does_not_keep_observers_from_joining() {
     api.edit(ENSEMBLE, |it| {
         it["spec"]["voters"]["storage"] = json!({"log": {"size": "1Gi"}});
     });
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     for _ in 0..2 {
         step(&api, &ctx, &mut memory).await;
     }
@@ -50,14 +50,16 @@ async fn a_lone_claim_of_a_voter_does_not_keep_observers_from_joining() {
 async fn a_claim_with_data_is_not_taken_for_an_unfinished_pair() {
     let (api, ctx) = begin();
     for _ in 0..2 {
-        step(&api, &ctx, &mut Memory::default()).await;
+        step(&api, &ctx, &mut ReconcileCache::default()).await;
     }
     api.edit("pods/demo-1", |it| {
         it["status"] = json!({"podIP": "10.0.0.1"})
     });
     let ctx = Context::new(api.client(), Alone::default(), ctx.settings);
     for _ in 0..3 {
-        one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+        one_pass(&api, &ctx, &mut ReconcileCache::default())
+            .await
+            .unwrap();
     }
     let mut claim = api.object("persistentvolumeclaims/data-demo-1");
     for (key, value) in [("ensemble", "saved"), ("role", "observer"), ("id", "2")] {
@@ -70,7 +72,7 @@ async fn a_claim_with_data_is_not_taken_for_an_unfinished_pair() {
         it["spec"]["storage"] = json!({"whenScaledDown": "Retain"});
         it["spec"]["voters"]["replicas"] = json!(3);
     });
-    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await;
+    let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default()).await;
     assert!(!api.was_sent(&format!("delete {data}")));
     let words = outcome.unwrap_err().to_string();
     assert!(words.contains("ensemble=demo; restore it"), "{words}");

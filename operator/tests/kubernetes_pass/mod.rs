@@ -2,9 +2,9 @@
 //! and what happens when one is rejected. The model's time stands still, so no controller or
 //! kubelet acts, and each test writes what they would.
 
+mod accepted;
 mod accesses;
 mod certificates;
-mod earlier;
 mod host_names;
 mod late_caches;
 mod log_claims;
@@ -23,11 +23,11 @@ use kube::Client;
 use operator::backend::{BackendError, Class};
 use operator::contact::Contact;
 use operator::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
-use operator::kubernetes::context::{Context, Memory, View};
+use operator::kubernetes::context::{Context, ReconcileCache, View};
 use operator::kubernetes::members::Members;
+use operator::kubernetes::objects_view::ObjectsView;
 use operator::kubernetes::owned::{Owned, OwnedObject};
 use operator::kubernetes::pass::{Outcome, pass};
-use operator::kubernetes::seen::Seen;
 use operator::observed::query::Report;
 use operator::reconfigure::{Change, ReconfigError};
 use serde::de::DeserializeOwned;
@@ -105,11 +105,11 @@ impl Api {
                 owned.insert((kind.into(), key.name.clone()), OwnedObject::of(&metadata));
             }
         }
-        let seen = Seen {
+        let seen = ObjectsView {
             pods: self.all("pods"),
             claims: self.all("persistentvolumeclaims"),
             configs: self.all("configmaps"),
-            ..Seen::default()
+            ..ObjectsView::default()
         };
         View { seen, owned }
     }
@@ -173,7 +173,7 @@ fn begin() -> (Api, Context<Silent>) {
 async fn one_pass<M: Members>(
     api: &Api,
     ctx: &Context<M>,
-    memory: &mut Memory,
+    memory: &mut ReconcileCache,
 ) -> Result<Outcome, BackendError> {
     pass(ctx, api.ensemble(), api.view(), memory, now()).await
 }
@@ -183,7 +183,7 @@ fn now() -> Timestamp {
 }
 
 /// A pass whose step succeeds.
-async fn step(api: &Api, ctx: &Context<Silent>, memory: &mut Memory) {
+async fn step(api: &Api, ctx: &Context<Silent>, memory: &mut ReconcileCache) {
     let outcome = one_pass(api, ctx, memory).await.unwrap();
     outcome.done.unwrap().unwrap();
 }
@@ -195,7 +195,7 @@ fn events(requests: &[String]) -> usize {
 #[tokio::test]
 async fn a_new_ensemble_is_decided_before_anything_is_made_and_rests_without_a_call() {
     let (api, ctx) = begin();
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     step(&api, &ctx, &mut memory).await;
     let first = api.take_requests();
     let expected = [
@@ -274,7 +274,9 @@ async fn that_an_ensemble_goes_on_with_anothers_data_is_on_record_before_it_does
     api.edit("persistentvolumeclaims/data-demo-1", |it| {
         it["metadata"]["uid"] = json!("c-1")
     });
-    one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     let requests = api.take_requests();
     let at = |request: &str| requests.iter().position(|it| it == request).expect(request);
     assert!(at("patch zookeeperensembles/demo/status") < at("create pods"));
@@ -289,7 +291,7 @@ async fn that_an_ensemble_goes_on_with_anothers_data_is_on_record_before_it_does
 #[tokio::test]
 async fn a_status_that_somebody_else_wrote_first_stops_the_pass_without_a_word() {
     let (api, ctx) = begin();
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     api.refuse("patch zookeeperensembles/demo/status", 409);
     let error = one_pass(&api, &ctx, &mut memory).await.unwrap_err();
     assert_eq!(error.class(), Class::Outdated);
@@ -303,7 +305,7 @@ async fn a_status_that_somebody_else_wrote_first_stops_the_pass_without_a_word()
 #[tokio::test]
 async fn a_refusal_is_told_once_and_stands_in_the_status() {
     let (api, ctx) = begin();
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     api.refuse("create persistentvolumeclaims", 403);
     for _ in 0..3 {
         let done = one_pass(&api, &ctx, &mut memory)
@@ -326,7 +328,7 @@ async fn a_refusal_is_told_once_and_stands_in_the_status() {
 #[tokio::test]
 async fn what_cannot_be_read_stands_in_the_status() {
     let (api, ctx) = begin();
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     api.refuse("list persistentvolumeclaims", 403);
     for _ in 0..3 {
         // The error itself is tested elsewhere.
@@ -345,7 +347,7 @@ async fn of_two_operators_the_first_keeps_an_ensemble_until_it_is_silent() {
     first.settings.operator = Some("a/op".into());
     let mut second = Context::new(api.client(), Silent, first.settings.clone());
     second.settings.operator = Some("b/op".into());
-    let (mut own, mut others) = (Memory::default(), Memory::default());
+    let (mut own, mut others) = (ReconcileCache::default(), ReconcileCache::default());
     let keeper = || api.status().keeper.unwrap();
 
     one_pass(&api, &first, &mut own).await.unwrap();

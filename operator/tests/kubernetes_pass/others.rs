@@ -1,6 +1,6 @@
 //! Objects of other owners whose names are in the way.
 
-use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::context::{Context, ReconcileCache};
 use serde_json::json;
 
 use super::{Api, Silent, begin, one_pass};
@@ -8,7 +8,7 @@ use super::{Api, Silent, begin, one_pass};
 #[tokio::test]
 async fn an_object_of_somebody_else_is_not_taken_over() {
     let (api, ctx) = begin();
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     let theirs =
         json!({"kind": "Service", "metadata": {"name": "demo-client", "labels": {"app": "shop"}}});
     api.put("services/demo-client", theirs);
@@ -32,7 +32,7 @@ async fn an_object_of_somebody_else_is_not_taken_over() {
 
 /// The error that the status reports after three passes.
 async fn trouble(api: &Api, ctx: &Context<Silent>) -> Option<String> {
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     for _ in 0..3 {
         one_pass(api, ctx, &mut memory).await.unwrap();
     }

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use operator::contact::Contact;
-use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::context::{Context, ReconcileCache};
 use operator::kubernetes::members::Members;
 use operator::kubernetes::pass::pass;
 use operator::membership::{Membership, Role, ServerId};
@@ -52,13 +52,13 @@ impl Members for Denying {
 }
 
 /// An ensemble that has just rejected a step, and that step.
-async fn rejected() -> (Api, Context<Denying>, Memory, Option<Step>) {
+async fn rejected() -> (Api, Context<Denying>, ReconcileCache, Option<Step>) {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
         it["spec"] =
             json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}, "tls": super::plain()});
     });
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     step(&api, &ctx, &mut memory).await;
     step(&api, &ctx, &mut memory).await;
     for id in 1..=3 {
@@ -119,7 +119,7 @@ async fn a_new_pod_that_got_the_old_password_is_restarted_again() {
 async fn the_passwords_of_sessions_outlast_that_of_the_superuser() {
     const DIGEST: &str = "DigestAuthenticationProvider.superDigest";
     let (api, ctx) = begin();
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     step(&api, &ctx, &mut memory).await;
     step(&api, &ctx, &mut memory).await;
     let setting = |key: &str| {
@@ -193,10 +193,10 @@ fn scale(api: &Api, observers: u32) {
     });
 }
 
-async fn single_with_observer() -> (Api, Context<Single>, Memory) {
+async fn single_with_observer() -> (Api, Context<Single>, ReconcileCache) {
     let (api, ctx) = begin();
     scale(&api, 1);
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     step(&api, &ctx, &mut memory).await;
     step(&api, &ctx, &mut memory).await;
     api.edit("pods/demo-1", |it| {

@@ -5,10 +5,10 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use k8s_openapi::jiff::Timestamp;
 use node_client::{Client, Initiator, Password};
 use operator::certificates::Certificate;
-use operator::kubernetes::context::Memory;
+use operator::kubernetes::context::ReconcileCache;
 use operator::kubernetes::pass::pass;
-use operator::wanted::cluster::Cluster;
 use operator::wanted::render::{SUPER_DIGEST, super_digest};
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::working::Working;
 use serde_json::{Value, json};
 
@@ -57,7 +57,7 @@ async fn a_server_takes_the_password_as_it_was_meant_and_a_lost_secret_keeps_no_
 
 #[tokio::test]
 async fn new_passwords_reach_the_files_of_running_members() {
-    let ((api, ctx), mut memory) = (begin(), Memory::default());
+    let ((api, ctx), mut memory) = (begin(), ReconcileCache::default());
     let sasl = || json!({"secretName": "mine"});
     give(&api, sasl(), &[("bob", "first")]);
     start(&api, &ctx).await;
@@ -79,7 +79,7 @@ async fn new_passwords_reach_the_files_of_running_members() {
     api.edit("secrets/demo-super", |it| {
         it["data"]["password"] = json!(BASE64_STANDARD.encode("new"))
     });
-    // The first release has put the digest there.
+    // Format 1 has the digest there.
     let file = |digest: &str| format!("{SUPER_DIGEST}={digest}\n");
     api.edit(CONFIG, |it| {
         it["data"]["zoo.cfg"] = json!(file("super:old") + it["data"]["zoo.cfg"].as_str().unwrap())
@@ -121,8 +121,8 @@ async fn new_passwords_reach_the_files_of_running_members() {
 async fn a_lost_pod_is_made_again_although_the_secret_has_never_been_there() {
     let (api, ctx) = begin();
     start(&api, &ctx).await;
-    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await;
-    let worked: Cluster = outcome.unwrap().cluster.unwrap();
+    let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default()).await;
+    let worked: ValidSpec = outcome.unwrap().spec.unwrap();
     api.edit(ENSEMBLE, |it| {
         it["status"]["workingTemplate"] = json!(Working::record(&worked));
         it["spec"]["sasl"] = json!({"secretName": "missing"});
@@ -141,8 +141,10 @@ async fn a_secret_without_the_label_does_not_reach_the_members() {
     let (api, ctx) = begin();
     give(&api, json!({"secretName": "mine"}), &[("bob", "a")]);
     api.edit("secrets/mine", |it| it["metadata"]["labels"] = json!({}));
-    step(&api, &ctx, &mut Memory::default()).await;
-    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    step(&api, &ctx, &mut ReconcileCache::default()).await;
+    let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     let words = outcome.done.unwrap().unwrap_err().to_string();
     assert!(words.contains("kubectl label secret mine"), "{words}");
     assert!(!api.has("secrets/demo.sasl-digest"));

@@ -1,7 +1,7 @@
 //! Specs that are wrong, or newer than the operator.
 
 use k8s_openapi::jiff::Timestamp;
-use operator::kubernetes::context::Memory;
+use operator::kubernetes::context::ReconcileCache;
 use operator::kubernetes::show::show;
 use operator::monitor::Monitor;
 use serde_json::json;
@@ -16,7 +16,7 @@ async fn an_ensemble_of_a_newer_definition_is_kept_and_its_status_loses_nothing(
         newer["spec"]["voters"]["zones"] = json!("Preferred");
         newer["status"] = json!({"lastBackup": "today", "leaderChanges": {"planned": 1, "unplanned": 0, "drains": 7}});
     });
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     for _ in 0..2 {
         step(&api, &ctx, &mut memory).await;
     }
@@ -30,7 +30,7 @@ async fn an_ensemble_of_a_newer_definition_is_kept_and_its_status_loses_nothing(
 #[tokio::test]
 async fn a_value_that_no_key_takes_is_refused_with_words_and_the_spec_before_stays() {
     let (api, ctx) = begin();
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     one_pass(&api, &ctx, &mut memory).await.unwrap();
     api.edit(ENSEMBLE, |wrong| {
         wrong["spec"]["config"] = json!({"tickTime": [2000]})
@@ -46,14 +46,18 @@ async fn a_value_that_no_key_takes_is_refused_with_words_and_the_spec_before_sta
 async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operator() {
     let (api, ctx) = begin();
     for _ in 0..2 {
-        one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+        one_pass(&api, &ctx, &mut ReconcileCache::default())
+            .await
+            .unwrap();
     }
     api.edit(ENSEMBLE, |object| {
         object["spec"]["config"] = json!({"tickTme": 2000})
     });
     api.lose("pods/demo-1");
     api.take_requests();
-    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     assert!(api.was_sent("create pods"));
     let status = api.status();
     let ready = status.conditions.iter().find(|it| it.type_ == "Ready");
@@ -62,7 +66,7 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
     assert!(ready.message.contains("tickTime"), "{}", ready.message);
     let monitor = Monitor::default();
     let shown = |monitor: &Monitor, outcome| {
-        let (memory, now) = (Memory::default(), Timestamp::UNIX_EPOCH);
+        let (memory, now) = (ReconcileCache::default(), Timestamp::UNIX_EPOCH);
         show(
             &ctx,
             &monitor.board,
@@ -85,12 +89,14 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
         assert!(text.contains(r#""config":{}"#), "{text}");
         *kept = json!(text.replace(r#""config":{}"#, r#""config":{"goneBy":"now"}"#));
     });
-    one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     // An unreadable spec is reported, not guessed.
     api.edit(ENSEMBLE, |object| {
         object["status"]["acceptedSpec"] = json!("{}")
     });
-    let error = one_pass(&api, &ctx, &mut Memory::default())
+    let error = one_pass(&api, &ctx, &mut ReconcileCache::default())
         .await
         .unwrap_err();
     let words = error.to_string();
@@ -114,7 +120,7 @@ async fn overrides_reach_beyond_the_pod_only_if_the_operator_allows_it() {
         });
         for _ in 0..2 {
             // The requests and the status tell how it ended.
-            drop(one_pass(&api, &ctx, &mut Memory::default()).await);
+            drop(one_pass(&api, &ctx, &mut ReconcileCache::default()).await);
         }
         assert_eq!(api.was_sent("create pods"), is_allowed);
         let status = serde_json::to_string(&api.status()).unwrap();

@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 use operator::contact::Contact;
-use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::context::{Context, ReconcileCache};
 use operator::kubernetes::members::Members;
 use operator::kubernetes::pass::pass;
 use operator::membership::ServerId;
@@ -48,7 +48,7 @@ async fn step_after(
     spec: Value,
     first: u32,
     status: Value,
-    change: impl FnOnce(&Api, &mut Memory),
+    change: impl FnOnce(&Api, &mut ReconcileCache),
 ) -> Option<Step> {
     let (api, led, mut memory) = rollout(spec, first, status).await;
     set_others_ready(&api, first, "False");
@@ -58,13 +58,17 @@ async fn step_after(
 }
 
 /// An ensemble with a leader, in which only member `first` has the new template.
-async fn rollout(spec: Value, first: u32, status: Value) -> (Api, Context<Denying>, Memory) {
+async fn rollout(
+    spec: Value,
+    first: u32,
+    status: Value,
+) -> (Api, Context<Denying>, ReconcileCache) {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
         it["spec"] =
             json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}, "tls": super::plain()});
     });
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     step(&api, &ctx, &mut memory).await;
     step(&api, &ctx, &mut memory).await;
     set_others_ready(&api, first, "True");
@@ -145,7 +149,7 @@ async fn voters_do_not_get_a_template_that_runs_but_never_joins() {
 #[tokio::test]
 async fn the_next_operator_does_not_go_on_with_the_rollout() {
     let next = step_after(with_cpu("500"), 1, unschedulable(), |_, memory| {
-        *memory = Memory::default()
+        *memory = ReconcileCache::default()
     });
     assert_eq!(next.await, None);
 }

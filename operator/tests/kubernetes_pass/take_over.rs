@@ -1,7 +1,7 @@
 //! Without a take-over under way, old servers and members never share a Service.
 
 use operator::backend::Class;
-use operator::kubernetes::context::Memory;
+use operator::kubernetes::context::ReconcileCache;
 use serde_json::json;
 
 use super::accesses::start;
@@ -16,12 +16,14 @@ async fn an_ensemble_with_its_own_data_does_not_count_as_finished_beside_old_ser
         it["spec"]["aliases"] = json!([{"service": "zk", "hosts": "zk"}]);
         it["spec"]["takeOver"] = json!({"statefulSet": "zk", "finish": true});
     });
-    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await;
+    let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default()).await;
     assert_eq!(outcome.unwrap_err().class(), Class::Contradiction);
     assert!(!api.has("endpointslices/demo.alias.zk"));
 
     api.lose("pods/zk-0");
-    one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     assert!(api.has("endpointslices/demo.alias.zk"));
 }
 
@@ -36,11 +38,15 @@ async fn placeholders_stay_as_long_as_their_stateful_set() {
     );
     api.put("statefulsets/my-zk", json!({"metadata": {"name": "my-zk"}}));
     let was_deleted = || api.was_sent("delete pods/my-zk-0");
-    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     assert!(outcome.shared.is_none() && !was_deleted(), "{outcome:?}");
 
     api.lose("statefulsets/my-zk");
-    one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     assert!(was_deleted());
 }
 
@@ -61,7 +67,7 @@ async fn an_alias_waits_while_its_service_leads_to_other_pods() {
     api.edit(ENSEMBLE, |it| {
         it["spec"]["aliases"] = json!([{"service": "zk"}])
     });
-    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await;
+    let outcome = one_pass(&api, &ctx, &mut ReconcileCache::default()).await;
     assert!(
         format!("{outcome:?}").contains("leads to pod zk-0"),
         "{outcome:?}"
@@ -69,6 +75,8 @@ async fn an_alias_waits_while_its_service_leads_to_other_pods() {
     assert!(!api.has("endpointslices/demo.alias.zk"));
 
     api.lose("pods/zk-0");
-    one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    one_pass(&api, &ctx, &mut ReconcileCache::default())
+        .await
+        .unwrap();
     assert!(api.has("endpointslices/demo.alias.zk"));
 }

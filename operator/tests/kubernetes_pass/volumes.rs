@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
-use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::context::{Context, ReconcileCache};
 use operator::kubernetes::pass::pass;
 use serde_json::json;
 
 use super::{Api, ENSEMBLE, Silent, begin, step};
 
 /// An ensemble whose pod has just found no node. The node of its volume is gone.
-async fn without_a_node() -> (Api, Context<Silent>, Memory) {
+async fn without_a_node() -> (Api, Context<Silent>, ReconcileCache) {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
         it["spec"]["repair"] = json!({"afterNodeLost": "60s"})
     });
-    let mut memory = Memory::default();
+    let mut memory = ReconcileCache::default();
     for _ in 0..2 {
         step(&api, &ctx, &mut memory).await;
     }
@@ -42,7 +42,12 @@ fn put_volume_on(api: &Api, node: &str) {
 }
 
 /// True if a pass at this minute finds the member lost. The cluster has the node `n1`.
-async fn is_lost(api: &Api, ctx: &Context<Silent>, memory: &mut Memory, minute: i64) -> bool {
+async fn is_lost(
+    api: &Api,
+    ctx: &Context<Silent>,
+    memory: &mut ReconcileCache,
+    minute: i64,
+) -> bool {
     let now = Timestamp::from_second(1_000_000 + 60 * minute).unwrap();
     let mut view = api.view();
     let node = json!({"metadata": {"name": "n1"}});

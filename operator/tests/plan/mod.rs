@@ -18,11 +18,11 @@ use operator::observed::{Instance, Member, Observed};
 use operator::plan::{carry_out, next, plan};
 use operator::wanted::desired::desired;
 
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 
 /// All steps from one manifest to another.
 fn check(from: &str, to: &str, expected: Expect) {
-    let (mut world, to) = (at_rest(&cluster(from)), cluster(to));
+    let (mut world, to) = (at_rest(&valid(from)), valid(to));
     let steps = carry_out(&to, &desired(&to), &mut world);
     let lines: String = steps.iter().map(|step| format!("{step}\n")).collect();
     expected.assert_eq(&lines);
@@ -30,7 +30,7 @@ fn check(from: &str, to: &str, expected: Expect) {
 
 /// The plan for an ensemble at rest after `change`.
 fn check_now(from: &str, to: &str, change: impl FnOnce(&mut Observed), expected: Expect) {
-    let (mut world, to) = (at_rest(&cluster(from)), cluster(to));
+    let (mut world, to) = (at_rest(&valid(from)), valid(to));
     change(&mut world);
     let plan = plan(&to, &desired(&to), &world);
     let mut text = format!("{plan}\n");
@@ -51,8 +51,8 @@ fn silence(id: u32) -> impl FnOnce(&mut Observed) {
 #[test]
 fn a_new_ensemble_starts_all_members_at_once() {
     let mut world = Observed::default();
-    let cluster = cluster("voters: {replicas: 3}, observers: {replicas: 2}");
-    let steps = carry_out(&cluster, &desired(&cluster), &mut world);
+    let spec = valid("voters: {replicas: 3}, observers: {replicas: 2}");
+    let steps = carry_out(&spec, &desired(&spec), &mut world);
     let lines: String = steps.iter().map(|step| format!("{step}\n")).collect();
     expect![[r#"
         set up a new ensemble: members 1, 2 and 3 as voters, members 4 and 5 as observers
@@ -106,8 +106,8 @@ fn without_a_leader_only_dead_members_are_started() {
           then start member 2
     "#]],
     );
-    let to = cluster("voters: {replicas: 5}, config: {tickTime: 3000}");
-    let mut world = at_rest(&cluster("voters: {replicas: 3}"));
+    let to = valid("voters: {replicas: 5}, config: {tickTime: 3000}");
+    let mut world = at_rest(&valid("voters: {replicas: 3}"));
     world.committed = None;
     assert!(
         next(&to, &desired(&to), &world).next.is_none(),

@@ -13,7 +13,7 @@ use operator::wanted::desired::desired;
 use operator::wanted::validate::validate_all;
 
 use super::{check, check_now, member};
-use crate::demo::cluster;
+use crate::demo::valid;
 
 /// Leaves no leader. These members have data up to these zxids, and the others have none.
 fn survivors(zxids: &[(u32, u64)]) -> impl FnOnce(&mut Observed) {
@@ -100,14 +100,10 @@ fn until_takes_each_form_of_a_time_that_has_a_zone() {
         "2026-12-27 15:02:00.000+01:00",
         "2026-12-27 14:02:00 UTC",
         "2026-12-27 15:02:00 +0100",
-        "2026-12-27 15:02:00 +0100 CET",
-        "Sun, 27 Dec 2026 14:02:00 +0000",
-        "Sun Dec 27 14:02:00 UTC 2026",
         "1798380120",
-        "@1798380120",
         "1798380120000",
     ] {
-        let restore = cluster(&format!("restore: {{url: 's3://b', until: '{form}'}}"))
+        let restore = valid(&format!("restore: {{url: 's3://b', until: '{form}'}}"))
             .restore
             .unwrap();
         assert_eq!(restore.refuse_future(moment), None, "{form}");
@@ -157,7 +153,7 @@ fn the_bucket_and_the_manifest_decide_how_a_new_ensemble_begins() {
         "}, restore: {url: 's3://b/default/demo/history.000001'}",
     ] {
         let spec = format!("backup: {{url: 's3://b'{more}");
-        let (cluster, mut world) = (cluster(&spec), Observed::default());
+        let (valid_spec, mut world) = (valid(&spec), Observed::default());
         table += &format!("{spec}\n");
         for (bucket, history) in [
             (Bucket::Unknown, None),
@@ -171,7 +167,7 @@ fn the_bucket_and_the_manifest_decide_how_a_new_ensemble_begins() {
             });
             table += &format!(
                 "  {bucket:?}: {}\n",
-                next(&cluster, &desired(&cluster), &world)
+                next(&valid_spec, &desired(&valid_spec), &world)
             );
         }
     }
@@ -206,7 +202,7 @@ fn the_bucket_and_the_manifest_decide_how_a_new_ensemble_begins() {
 #[test]
 fn a_point_in_the_own_backup_counts_only_in_its_newest_history_unless_another_is_named() {
     let with = |restore: &str| {
-        cluster(&format!(
+        valid(&format!(
             "backup: {{url: 's3://b'}}, restore: {{{restore}}}"
         ))
     };
@@ -228,7 +224,7 @@ fn a_point_in_the_own_backup_counts_only_in_its_newest_history_unless_another_is
         let Some(Step::Recover(mut record)) = next(&begun, &desired(&begun), &world).next else {
             panic!("nothing is restored");
         };
-        // Release 0.2.0 may have begun it in this way.
+        // Format 3 may store it in this way.
         record.prefers_own_backup = first == clone;
         let source = corrected.source(&record);
         assert!(

@@ -6,7 +6,7 @@ use operator::observed::{Instance, Observed, Unrecoverable, VolumeRequest};
 use operator::plan::{carry_out, next};
 use operator::wanted::desired::desired;
 
-use super::{at_rest, check_now, cluster, member, silence};
+use super::{at_rest, check_now, member, silence, valid};
 
 fn condemn(id: u32) -> impl FnOnce(&mut Observed) {
     move |world| {
@@ -188,7 +188,7 @@ fn two_damaged_members_of_five_are_replaced_one_after_the_other() {
 #[test]
 fn a_voter_that_is_lost_during_a_replacement_is_replaced_too() {
     for voters in [3, 5] {
-        let to = cluster(&format!("voters: {{replicas: {voters}}}"));
+        let to = valid(&format!("voters: {{replicas: {voters}}}"));
         let mut world = at_rest(&to);
         let first = member(&mut world, 1);
         (first.retired, first.replaced) = (true, true);
@@ -203,9 +203,9 @@ fn a_voter_that_is_lost_during_a_replacement_is_replaced_too() {
 /// replacement.
 #[test]
 fn the_two_voters_that_wait_for_a_replacement_are_not_restarted() {
-    let to = cluster("config: {tickTime: 3000}");
+    let to = valid("config: {tickTime: 3000}");
     let said = |world: &Observed| next(&to, &desired(&to), world).to_string();
-    let mut world = at_rest(&cluster(""));
+    let mut world = at_rest(&valid(""));
     let old = member(&mut world, 2);
     (old.retired, old.replaced) = (true, true);
     (old.instance, old.answer) = (Instance::Stopped, None);
@@ -221,9 +221,9 @@ fn the_two_voters_that_wait_for_a_replacement_are_not_restarted() {
 /// it when it ends.
 #[test]
 fn voters_without_claims_hand_their_data_to_new_ones() {
-    let to = cluster("");
+    let to = valid("");
     for from in ["voters: {replicas: 3}", "voters: {replicas: 1}"] {
-        let mut world = at_rest(&cluster(from));
+        let mut world = at_rest(&valid(from));
         for member in world.members.values_mut() {
             (member.retired, member.replaced) = (true, true);
         }
@@ -237,9 +237,9 @@ fn voters_without_claims_hand_their_data_to_new_ones() {
 /// pod.
 #[test]
 fn the_last_copies_on_lasting_volumes_are_not_deleted() {
-    let to = cluster("voters: {replicas: 1}");
+    let to = valid("voters: {replicas: 1}");
     let kept = [false, true].map(|were_replaced| {
-        let mut world = at_rest(&cluster(""));
+        let mut world = at_rest(&valid(""));
         let servers = &mut world.committed.as_mut().unwrap().servers;
         servers.retain(|id, _| id.0 == 3);
         for id in 1..=2 {
@@ -252,7 +252,7 @@ fn the_last_copies_on_lasting_volumes_are_not_deleted() {
         // The plan names a fix, and it works.
         let plan = next(&to, &desired(&to), &world).to_string();
         assert!(plan.contains("raise spec.voters.replicas"), "{plan}");
-        let more = cluster("");
+        let more = valid("");
         carry_out(&more, &desired(&more), &mut world);
         assert!(next(&more, &desired(&more), &world).at_rest());
         kept
@@ -265,9 +265,9 @@ fn the_last_copies_on_lasting_volumes_are_not_deleted() {
 /// could neither be removed nor be started again.
 #[test]
 fn a_voter_that_a_removal_in_flight_needs_is_not_written_off() {
-    let to = cluster("repair: {afterNodeLost: 10m}");
+    let to = valid("repair: {afterNodeLost: 10m}");
     let said = |world: &Observed| next(&to, &desired(&to), world).to_string();
-    let mut world = at_rest(&cluster("voters: {replicas: 5}"));
+    let mut world = at_rest(&valid("voters: {replicas: 5}"));
     assert_eq!(said(&world), "remove member 4 from the ensemble");
     member(&mut world, 5).answer.as_mut().unwrap().proposes = true;
     member(&mut world, 2).answer.as_mut().unwrap().disk_blocked = true;

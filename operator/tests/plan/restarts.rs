@@ -6,7 +6,7 @@ use operator::observed::{Instance, Member, Observed};
 use operator::plan::{Step, carry_out, next};
 use operator::wanted::desired::desired;
 
-use super::{at_rest, check, check_now, cluster, member, silence};
+use super::{at_rest, check, check_now, member, silence, valid};
 
 #[test]
 fn a_rolling_restart_takes_observers_then_followers_and_the_leader_last() {
@@ -48,7 +48,7 @@ fn a_restart_waits_for_a_member_that_is_not_back() {
         "voters: {replicas: 3}",
         "config: {tickTime: 3000}",
         |world| {
-            let new = desired(&cluster("config: {tickTime: 3000}"));
+            let new = desired(&valid("config: {tickTime: 3000}"));
             let first = member(world, 1);
             first.template_hash = Some(new.voter.hash);
             first.answer = None;
@@ -69,7 +69,7 @@ fn a_restart_waits_until_services_lead_to_the_one_before() {
         "voters: {replicas: 3}",
         "config: {tickTime: 3000}",
         |world| {
-            let new = desired(&cluster("config: {tickTime: 3000}"));
+            let new = desired(&valid("config: {tickTime: 3000}"));
             let first = member(world, 1);
             first.template_hash = Some(new.voter.hash);
             first.pod.ready = Some(false);
@@ -121,7 +121,7 @@ fn observers_restart_together_as_far_as_the_manifest_allows() {
     let updated = |count: u32, away: u32| {
         move |world: &mut Observed| {
             for id in 4..4 + count {
-                let new = desired(&cluster(to));
+                let new = desired(&valid(to));
                 let member = member(world, id);
                 member.template_hash = Some(new.observer.hash);
                 member.answer.take_if(|_| id >= 4 + count - away);
@@ -129,7 +129,7 @@ fn observers_restart_together_as_far_as_the_manifest_allows() {
         }
     };
     let first = |change: &dyn Fn(&mut Observed)| {
-        let (mut world, to) = (at_rest(&cluster(from)), cluster(to));
+        let (mut world, to) = (at_rest(&valid(from)), valid(to));
         change(&mut world);
         next(&to, &desired(&to), &world).to_string()
     };
@@ -178,7 +178,7 @@ fn the_first_voters_that_join_another_get_a_new_template_too() {
         world.members.insert(ServerId(2), member.clone());
         world.members.insert(ServerId(3), member);
     };
-    let (mut world, to) = (at_rest(&cluster("voters: {replicas: 1}")), cluster(grown));
+    let (mut world, to) = (at_rest(&valid("voters: {replicas: 1}")), valid(grown));
     broken(&mut world);
     assert_eq!(
         next(&to, &desired(&to), &world).to_string(),
@@ -190,7 +190,7 @@ fn the_first_voters_that_join_another_get_a_new_template_too() {
 fn a_new_password_goes_to_a_member_through_which_the_membership_can_change() {
     // The Secret was lost. Observer 4 never starts because its volume cannot be attached, so it is
     // scaled away.
-    let (mut world, to) = (at_rest(&cluster("observers: {replicas: 1}")), cluster(""));
+    let (mut world, to) = (at_rest(&valid("observers: {replicas: 1}")), valid(""));
     for member in world.members.values_mut() {
         member.old_password = true;
     }
@@ -206,7 +206,7 @@ fn a_new_password_restarts_nobody_else_while_the_first_member_ends() {
         ("voters: {replicas: 5}", 1),
         ("observers: {replicas: 2}", 4),
     ] {
-        let to = cluster(spec);
+        let to = valid(spec);
         let mut world = at_rest(&to);
         for member in world.members.values_mut() {
             member.old_password = true;
@@ -222,7 +222,7 @@ fn a_new_password_restarts_nobody_else_while_the_first_member_ends() {
 /// left.
 #[test]
 fn a_password_that_was_rejected_earlier_restarts_neither_of_two_voters() {
-    let to = cluster("");
+    let to = valid("");
     let said = |world: &Observed| next(&to, &desired(&to), world).to_string();
     let mut world = at_rest(&to);
     world.members.remove(&ServerId(2));
@@ -241,14 +241,14 @@ fn a_password_that_was_rejected_earlier_restarts_neither_of_two_voters() {
 /// matters.
 #[test]
 fn the_only_voter_is_not_restarted_for_a_rejected_change_that_is_done() {
-    let (mut world, to) = (at_rest(&cluster("")), cluster("voters: {replicas: 1}"));
+    let (mut world, to) = (at_rest(&valid("")), valid("voters: {replicas: 1}"));
     (1..=3).for_each(|id| member(&mut world, id).old_password = true);
     let steps = carry_out(&to, &desired(&to), &mut world);
     let restart = Step::Restart { id: ServerId(3) };
     assert_eq!(world.members.len(), 1);
     assert!(!steps.contains(&restart), "{steps:?}");
     // There is no other way to add an observer.
-    let to = cluster("voters: {replicas: 1}, observers: {replicas: 1}");
+    let to = valid("voters: {replicas: 1}, observers: {replicas: 1}");
     assert!(carry_out(&to, &desired(&to), &mut world).contains(&restart));
 }
 
@@ -256,7 +256,7 @@ fn the_only_voter_is_not_restarted_for_a_rejected_change_that_is_done() {
 /// serves.
 #[test]
 fn the_only_voter_is_not_restarted_for_a_password_because_future_voters_are_silent() {
-    let to = cluster("");
+    let to = valid("");
     let said = |world: &Observed| next(&to, &desired(&to), world).to_string();
     let mut world = at_rest(&to);
     let committed = world.committed.as_mut().unwrap();
@@ -271,7 +271,7 @@ fn the_only_voter_is_not_restarted_for_a_password_because_future_voters_are_sile
 /// some seconds.
 #[test]
 fn no_member_restarts_beside_one_that_says_it_is_shutting_down() {
-    let (mut world, after) = (at_rest(&cluster("")), cluster("restartedAt: now"));
+    let (mut world, after) = (at_rest(&valid("")), valid("restartedAt: now"));
     let step = |world: &Observed| next(&after, &desired(&after), world).next;
     assert_eq!(step(&world), Some(Step::Restart { id: ServerId(1) }));
     let second = world.members.get_mut(&ServerId(2)).unwrap();

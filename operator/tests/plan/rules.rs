@@ -9,12 +9,12 @@ use operator::wanted::desired::desired;
 use operator::wanted::memory::Limit;
 use zoo::usage::{Fill, Usage};
 
-use super::{at_rest, cluster, member};
+use super::{at_rest, member, valid};
 
 #[test]
 fn each_disruptive_step_names_its_cause() {
     let said = |to: &str, change: fn(&mut Observed)| {
-        let (mut world, to) = (at_rest(&cluster("")), cluster(to));
+        let (mut world, to) = (at_rest(&valid("")), valid(to));
         change(&mut world);
         plan(&to, &desired(&to), &world).explained() + "\n"
     };
@@ -57,7 +57,7 @@ fn each_disruptive_step_names_its_cause() {
 
 #[test]
 fn if_voters_have_had_all_ids_an_observer_gets_one_without_its_address() {
-    let (mut world, to) = (at_rest(&cluster("")), cluster("observers: {replicas: 1}"));
+    let (mut world, to) = (at_rest(&valid("")), valid("observers: {replicas: 1}"));
     world.services.roles = (1..=SERVER_ID_MAX)
         .map(|id| (ServerId(id), Role::Voter))
         .collect();
@@ -82,7 +82,7 @@ fn only_a_lowered_memory_limit_that_the_data_does_not_fit_is_refused() {
         (128, 128, limit(140), false),
         (9000, 128, limit(128), false),
     ] {
-        let before = cluster(&limit(before));
+        let before = valid(&limit(before));
         let (mut world, desired) = (at_rest(&before), desired(&before));
         member(&mut world, 1).answer.as_mut().unwrap().usage = Some(Usage {
             tree: Some(Fill {
@@ -103,15 +103,15 @@ fn only_a_lowered_memory_limit_that_the_data_does_not_fit_is_refused() {
             Now::UNIX_EPOCH,
         );
         let mut limits = [Limit::Container("zookeeper"), Limit::Config].into_iter();
-        let problem = limits.find_map(|it| it.check_edit(&before, &cluster(&after), &status));
+        let problem = limits.find_map(|it| it.check_edit(&before, &valid(&after), &status));
         assert_eq!(problem.is_some(), is_refused, "{after}: {problem:?}");
     }
 }
 
 #[test]
 fn an_outgoing_observer_whose_volume_is_on_the_former_nodes_stops_no_move() {
-    let mut world = at_rest(&cluster("observers: {replicas: 1}"));
-    let to = cluster("observers: {replicas: 1}, pod: {nodeSelector: {pool: new}}");
+    let mut world = at_rest(&valid("observers: {replicas: 1}"));
+    let to = valid("observers: {replicas: 1}, pod: {nodeSelector: {pool: new}}");
     let desired = desired(&to);
     for id in 1..=4 {
         member(&mut world, id).outgoing = Some(Outgoing::Storage);
@@ -128,7 +128,7 @@ fn an_outgoing_observer_whose_volume_is_on_the_former_nodes_stops_no_move() {
 
 #[test]
 fn without_services_the_connect_string_has_the_voters_and_the_first_observers() {
-    let world = at_rest(&cluster("observers: {replicas: 100}"));
+    let world = at_rest(&valid("observers: {replicas: 100}"));
     let first = world
         .members
         .values()

@@ -6,7 +6,7 @@ use operator::observed::{Instance, Trouble, TroubleKind, Unrecoverable};
 use operator::plan::{Step, carry_out, next};
 use operator::wanted::desired::desired;
 
-use super::{at_rest, check, check_now, cluster, member, silence};
+use super::{at_rest, check, check_now, member, silence, valid};
 
 #[test]
 fn voters_grow_one_by_one() {
@@ -95,9 +95,9 @@ fn observers_come_and_go_without_touching_voters() {
 #[test]
 fn observers_come_back_to_the_data_that_they_have_kept() {
     let keep = "storage: {whenScaledDown: Retain}";
-    let mut world = at_rest(&cluster(&format!("observers: {{replicas: 2}}, {keep}")));
+    let mut world = at_rest(&valid(&format!("observers: {{replicas: 2}}, {keep}")));
     for observers in [0, 2] {
-        let to = cluster(&format!("observers: {{replicas: {observers}}}, {keep}"));
+        let to = valid(&format!("observers: {{replicas: {observers}}}, {keep}"));
         carry_out(&to, &desired(&to), &mut world);
     }
     let ids = |retired: bool| -> Vec<u32> {
@@ -169,7 +169,7 @@ fn nobody_leaves_when_the_rest_is_no_quorum() {
 #[test]
 fn future_voters_keep_their_data_though_observers_do_not() {
     for key in ["syncEnabled", "observer.syncEnabled"] {
-        let desired = desired(&cluster(&format!("config: {{{key}: false}}")));
+        let desired = desired(&valid(&format!("config: {{{key}: false}}")));
         assert_eq!(desired.observer.keys[key], "false");
         assert_eq!(desired.voter.keys.get(key), None);
     }
@@ -179,14 +179,14 @@ fn future_voters_keep_their_data_though_observers_do_not() {
 /// its pod will be evicted.
 #[test]
 fn the_only_copy_is_not_left_on_a_node_that_is_not_ready() {
-    let mut world = at_rest(&cluster(""));
+    let mut world = at_rest(&valid(""));
     let leader = member(&mut world, 3);
     leader.pod.ready = Some(false);
     leader.trouble = Some(Trouble {
         kind: TroubleKind::Node,
         words: "its node n3 is not ready".into(),
     });
-    let to = cluster("voters: {replicas: 1}");
+    let to = valid("voters: {replicas: 1}");
     let plan = next(&to, &desired(&to), &world).to_string();
     assert_eq!(plan, "remove members 3 and 2 from the ensemble");
 }
@@ -196,7 +196,7 @@ fn the_only_copy_is_not_left_on_a_node_that_is_not_ready() {
 /// go on without all writes since the backup.
 #[test]
 fn copies_of_former_voters_do_not_join_a_single_voter() {
-    let (three, one) = (cluster(""), cluster("voters: {replicas: 1}"));
+    let (three, one) = (valid(""), valid("voters: {replicas: 1}"));
     let mut world = at_rest(&three);
     let backup = (*world.members).clone();
     carry_out(&one, &desired(&one), &mut world);
@@ -215,9 +215,9 @@ fn copies_of_former_voters_do_not_join_a_single_voter() {
 /// voter.
 #[test]
 fn a_new_template_reaches_the_lagging_member_that_growth_waits_for() {
-    let to = cluster("voters: {replicas: 5}, config: {tickTime: 3000}");
+    let to = valid("voters: {replicas: 5}, config: {tickTime: 3000}");
     for (future, slow) in [(0, 1), (1, 1), (1, 4)] {
-        let mut world = at_rest(&cluster(&format!("observers: {{replicas: {future}}}")));
+        let mut world = at_rest(&valid(&format!("observers: {{replicas: {future}}}")));
         for (id, member) in &mut world.members {
             member.role = Role::Voter;
             if id.0 != slow {
@@ -237,8 +237,8 @@ fn a_new_template_reaches_the_lagging_member_that_growth_waits_for() {
 #[test]
 fn copies_from_before_the_ensemble_grew_are_not_started() {
     for (from, to, copies) in [(1, 3, 1), (3, 5, 2)] {
-        let mut world = at_rest(&cluster(&format!("voters: {{replicas: {from}}}")));
-        let to = cluster(&format!("voters: {{replicas: {to}}}"));
+        let mut world = at_rest(&valid(&format!("voters: {{replicas: {from}}}")));
+        let to = valid(&format!("voters: {{replicas: {to}}}"));
         carry_out(&to, &desired(&to), &mut world);
         for id in 1..=copies {
             let copy = member(&mut world, id);
@@ -257,7 +257,7 @@ fn copies_from_before_the_ensemble_grew_are_not_started() {
 fn the_voters_that_stay_do_not_share_a_node_or_a_zone() {
     let place = |id: u32| ["a", "b", "c", "a", "b"][id as usize - 1];
     for has_zones in [false, true] {
-        let mut world = at_rest(&cluster("voters: {replicas: 5}"));
+        let mut world = at_rest(&valid("voters: {replicas: 5}"));
         for (id, member) in &mut world.members {
             let place = Some(place(id.0).to_owned());
             (member.pod.zone, member.pod.node) = match has_zones {
@@ -265,7 +265,7 @@ fn the_voters_that_stay_do_not_share_a_node_or_a_zone() {
                 false => (None, place),
             };
         }
-        let to = cluster("");
+        let to = valid("");
         carry_out(&to, &desired(&to), &mut world);
         let mut places: Vec<&str> = world.members.keys().map(|id| place(id.0)).collect();
         places.sort_unstable();
@@ -278,15 +278,15 @@ fn the_voters_that_stay_do_not_share_a_node_or_a_zone() {
 /// membership on their disks the copies are a quorum.
 #[test]
 fn copies_whose_pods_were_refused_do_not_join_a_single_voter() {
-    let one = cluster("voters: {replicas: 1}");
-    let mut world = at_rest(&cluster(""));
+    let one = valid("voters: {replicas: 1}");
+    let mut world = at_rest(&valid(""));
     let backup = (*world.members).clone();
     carry_out(&one, &desired(&one), &mut world);
     for (id, mut copy) in backup.into_iter().take(2) {
         (copy.instance, copy.answer, copy.restored) = (Instance::Failed, None, true);
         world.members.insert(id, copy);
     }
-    let to = cluster("config: {tickTime: 3000}");
+    let to = valid("config: {tickTime: 3000}");
     let step = next(&to, &desired(&to), &world).next;
     assert!(matches!(step, Some(Step::Retire { .. })), "{step:?}");
 }
@@ -295,8 +295,8 @@ fn copies_whose_pods_were_refused_do_not_join_a_single_voter() {
 /// id is a voter's. The copy would vote, without the writes that this voter has acknowledged.
 #[test]
 fn the_copy_of_an_observer_does_not_take_the_place_of_a_voter() {
-    let (three, five) = (cluster(""), cluster("voters: {replicas: 5}"));
-    let mut world = at_rest(&cluster("observers: {replicas: 1}"));
+    let (three, five) = (valid(""), valid("voters: {replicas: 5}"));
+    let mut world = at_rest(&valid("observers: {replicas: 1}"));
     let mut copy = member(&mut world, 4).clone();
     carry_out(&three, &desired(&three), &mut world);
     carry_out(&five, &desired(&five), &mut world);
@@ -311,7 +311,7 @@ fn the_copy_of_an_observer_does_not_take_the_place_of_a_voter() {
 /// gives up the observers.
 #[test]
 fn observers_leave_while_a_future_voter_waits_for_their_room() {
-    let (from, to) = (cluster("observers: {replicas: 2}"), cluster(""));
+    let (from, to) = (valid("observers: {replicas: 2}"), valid(""));
     let mut world = at_rest(&from);
     let servers = &mut world.committed.as_mut().unwrap().servers;
     servers.get_mut(&ServerId(2)).unwrap().role = Role::Observer;
@@ -337,9 +337,9 @@ fn observers_leave_while_a_future_voter_waits_for_their_room() {
 /// voters less.
 #[test]
 fn a_dead_voter_leaves_before_one_that_serves_without_a_claim() {
-    let to = cluster("");
+    let to = valid("");
     let plans = [false, true].map(|by_force| {
-        let mut world = at_rest(&cluster("voters: {replicas: 5}"));
+        let mut world = at_rest(&valid("voters: {replicas: 5}"));
         silence(2)(&mut world);
         let doomed = member(&mut world, 1);
         (doomed.retired, doomed.replaced) = (by_force, by_force);

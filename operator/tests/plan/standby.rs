@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use operator::crd::ZooKeeperEnsembleStatus;
-use operator::observed::follow::Position;
+use operator::observed::standby::Position;
 use operator::observed::{Answer, Observed, State, Unrecoverable};
 use operator::plan::{carry_out, plan};
 use operator::status::{Now, compute};
@@ -10,7 +10,7 @@ use operator::wanted::desired::desired;
 use operator::wanted::validate::validate_all;
 
 use super::{check, member};
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 
 const FOLLOW: &str = "follow: {servers: {1: 'a:2888:3888', 2: 'b:2888:3888', 3: 'c:2888:3888'}}";
 const PROMOTED: &str = "promote the standby";
@@ -21,7 +21,7 @@ fn promote_at(value: &str) -> String {
 
 /// A standby without a leader, whose members end at these zxids. One with 0 is silent.
 fn cut_off(zxids: [u64; 3]) -> Observed {
-    let mut world = at_rest(&cluster(FOLLOW));
+    let mut world = at_rest(&valid(FOLLOW));
     for (id, zxid) in (51..).zip(zxids) {
         let standby = Some(Position {
             zxid,
@@ -45,14 +45,14 @@ fn leader(zxid: u64) -> Answer {
 
 /// One pass, a second after the last, with these answers of the source.
 fn pass(world: &mut Observed, spec: &str, source: &[Answer]) -> ZooKeeperEnsembleStatus {
-    let (cluster, recorded) = (cluster(spec), world.follow.take().map(|it| it.record));
+    let (valid_spec, recorded) = (valid(spec), world.follow.take().map(|it| it.record));
     world.recovery.now += std::time::Duration::from_secs(1);
-    world.set_follow(cluster.follow.as_ref(), recorded.as_ref(), &[]);
+    world.set_follow(valid_spec.follow.as_ref(), recorded.as_ref(), &[]);
     world.set_source(source);
-    let desired = desired(&cluster);
-    let plan = plan(&cluster, &desired, world);
+    let desired = desired(&valid_spec);
+    let plan = plan(&valid_spec, &desired, world);
     let status = compute(
-        &cluster,
+        &valid_spec,
         &desired,
         world,
         &plan,
@@ -75,7 +75,7 @@ fn outcome(world: &mut Observed, spec: &str, source: &[Answer]) -> String {
 
 #[test]
 fn a_standby_that_follows_is_ready_and_available() {
-    let status = pass(&mut at_rest(&cluster(FOLLOW)), FOLLOW, &[leader(9)]);
+    let status = pass(&mut at_rest(&valid(FOLLOW)), FOLLOW, &[leader(9)]);
     let holding = status
         .conditions
         .iter()
@@ -120,9 +120,9 @@ fn a_standby_is_scaled_and_restarted_without_a_reconfiguration() {
 
 #[test]
 fn a_member_with_a_lost_volume_is_replaced() {
-    let (cluster, mut world) = (cluster(FOLLOW), at_rest(&cluster(FOLLOW)));
+    let (spec, mut world) = (valid(FOLLOW), at_rest(&valid(FOLLOW)));
     member(&mut world, 52).unrecoverable = Some(Unrecoverable::VolumeDeleted);
-    carry_out(&cluster, &desired(&cluster), &mut world);
+    carry_out(&spec, &desired(&spec), &mut world);
     assert_eq!(
         Vec::from_iter(world.members.keys().map(|id| id.0)),
         [51, 53, 54]
@@ -194,7 +194,7 @@ fn without_the_source_a_smaller_standby_keeps_its_best_copy_and_deletes_none() {
 
 #[test]
 fn adding_the_field_stops_an_ensemble_and_removing_it_changes_nothing() {
-    let stop = outcome(&mut at_rest(&cluster("")), FOLLOW, &[leader(9)]);
+    let stop = outcome(&mut at_rest(&valid("")), FOLLOW, &[leader(9)]);
     assert!(stop.starts_with("stop members 1"), "{stop}");
     assert_eq!(outcome(&mut cut_off([9; 3]), "", &[]), "NotPromoted");
 }
@@ -202,9 +202,9 @@ fn adding_the_field_stops_an_ensemble_and_removing_it_changes_nothing() {
 #[test]
 fn a_promotion_lets_an_ensemble_lead_until_its_manifest_names_a_source_anew() {
     let stops = |specs: &[&str], is_adopted: bool| {
-        let mut world = at_rest(&cluster(""));
+        let mut world = at_rest(&valid(""));
         world.claims_of = is_adopted.then(|| "uid".into());
-        world.set_follow(cluster(specs[0]).follow.as_ref(), None, &["0x9"]);
+        world.set_follow(valid(specs[0]).follow.as_ref(), None, &["0x9"]);
         let mut steps = specs.iter().map(|it| pass(&mut world, it, &[]).plan.next);
         steps.any(|it| it.is_some_and(|step| step.starts_with("stop")))
     };
@@ -222,7 +222,7 @@ fn the_homes_decide_when_the_status_is_lost() {
             follow: None,
             ..cut_off([9; 3])
         };
-        world.set_follow(cluster(spec).follow.as_ref(), None, marks);
+        world.set_follow(valid(spec).follow.as_ref(), None, marks);
         pass(&mut world, spec, &[])
     };
     assert_eq!(

@@ -7,19 +7,19 @@ use operator::kubernetes::objects::alias::hosts;
 use operator::kubernetes::objects::member_config;
 use operator::membership::ServerId;
 use operator::observed::backup::Task;
-use operator::observed::seats::{Names, Occupant};
+use operator::observed::take_over::{Names, Occupant};
 use operator::observed::{Instance, Observed, State, Unrecoverable};
 use operator::plan::take_over::check::OldServers;
 use operator::plan::{carry_out, next};
 use operator::stage::Servers;
-use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
 use operator::wanted::take_over::Progress;
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::{parse, validate_all};
 
 use super::member;
-use crate::demo::{at_rest, cluster};
-use crate::seen::scene::settings;
+use crate::demo::{at_rest, valid};
+use crate::objects_view::scene::settings;
 
 /// Three servers whose ids begin at 0.
 fn record(phase: Phase) -> Record {
@@ -34,20 +34,20 @@ fn record(phase: Phase) -> Record {
     }
 }
 
-fn asking(fields: &str, progress: Progress) -> Cluster {
-    let mut cluster = cluster(&format!(
+fn asking(fields: &str, progress: Progress) -> ValidSpec {
+    let mut spec = valid(&format!(
         "aliases: [{{service: zk-headless, hosts: zk}}], takeOver: {{statefulSet: zk, {fields}}}"
     ));
-    cluster.tls.resume(None, &[]);
-    cluster.resume_take_over(Progress::New);
+    spec.tls.resume(None, &[]);
+    spec.resume_take_over(Progress::New);
     if progress != Progress::New {
-        cluster.tls.stage.servers = Servers::AcceptBoth;
+        spec.tls.stage.servers = Servers::AcceptBoth;
     }
-    cluster.resume_take_over(progress);
-    cluster
+    spec.resume_take_over(progress);
+    spec
 }
 
-fn moving(seats: u32) -> Cluster {
+fn moving(seats: u32) -> ValidSpec {
     asking(
         &format!("seats: {seats}"),
         Progress::Recorded(record(Phase::Moving)),
@@ -69,17 +69,17 @@ fn with_seats(seats: u32) -> Observed {
     world
 }
 
-fn steps(cluster: &Cluster, world: &mut Observed) -> String {
-    let steps = carry_out(cluster, &desired(cluster), world);
+fn steps(spec: &ValidSpec, world: &mut Observed) -> String {
+    let steps = carry_out(spec, &desired(spec), world);
     steps.iter().map(|step| format!("{step}\n")).collect()
 }
 
 /// The plan when members have `taken` seats, the manifest asks for `wanted`, and something has
 /// happened.
 fn plan(taken: u32, wanted: u32, change: impl FnOnce(&mut Observed)) -> String {
-    let (mut world, cluster) = (with_seats(taken), moving(wanted));
+    let (mut world, spec) = (with_seats(taken), moving(wanted));
     change(&mut world);
-    next(&cluster, &desired(&cluster), &world).to_string()
+    next(&spec, &desired(&spec), &world).to_string()
 }
 
 fn occupy(world: &mut Observed, id: u32, occupant: Occupant) {
@@ -187,8 +187,8 @@ fn no_server_stops_while_another_is_away_or_cannot_be_found() {
 fn finish_is_not_at_rest_while_an_old_server_has_a_seat() {
     for (seats, phase) in [(0, Phase::Watching), (2, Phase::Moving)] {
         let fields = format!("seats: {seats}, finish: true");
-        let cluster = asking(&fields, Progress::Recorded(record(phase)));
-        let plan = next(&cluster, &desired(&cluster), &with_seats(seats));
+        let spec = asking(&fields, Progress::Recorded(record(phase)));
+        let plan = next(&spec, &desired(&spec), &with_seats(seats));
         assert!(
             !plan.at_rest() && plan.to_string().contains("needs all 3 seats"),
             "{plan}"
@@ -352,7 +352,7 @@ fn the_check_names_what_a_client_would_notice() {
             serde_json::from_value(probed).unwrap(),
         );
         let logins = Ok([("a".to_owned(), true)].into());
-        old.obstacles(&cluster(spec), &logins).join("\n")
+        old.obstacles(&valid(spec), &logins).join("\n")
     };
     let strict = serde_json::json!({
         "jute.maxbuffer": "8388608", "maxSessionTimeout": "60000", "maxClientCnxns": "0", "skipACL": "yes",
@@ -385,11 +385,11 @@ fn the_session_secret_comes_with_finish_and_the_old_names_go_after_it() {
         (Phase::Finishing, [true, true]),
         (Phase::Renamed, [true, false]),
     ] {
-        let cluster = asking("finish: true", Progress::Recorded(record(phase)));
+        let spec = asking("finish: true", Progress::Recorded(record(phase)));
         let config = member_config(
             &ensemble,
-            &cluster,
-            &desired(&cluster),
+            &spec,
+            &desired(&spec),
             &settings(),
             &with_seats(3),
             ServerId(2),
@@ -406,21 +406,21 @@ fn the_session_secret_comes_with_finish_and_the_old_names_go_after_it() {
 
 #[test]
 fn a_host_name_outlives_its_member() {
-    let behind = |cluster: &Cluster, world: &Observed| {
+    let behind = |spec: &ValidSpec, world: &Observed| {
         Vec::from_iter(
-            hosts(cluster, world)
+            hosts(spec, world)
                 .into_iter()
                 .map(|(host, id)| (host, id.0)),
         )
     };
     assert_eq!(behind(&moving(1), &with_seats(1)), [(2, 2)]);
-    let cluster = cluster("");
-    assert_eq!(behind(&cluster, &with_seats(3)), [(0, 0), (1, 1), (2, 2)]);
-    let mut world = at_rest(&cluster);
+    let spec = valid("");
+    assert_eq!(behind(&spec, &with_seats(3)), [(0, 0), (1, 1), (2, 2)]);
+    let mut world = at_rest(&spec);
     let lost = world.members.remove(&ServerId(2)).unwrap();
-    assert_eq!(behind(&cluster, &world), [(0, 1), (1, 1), (2, 3)]);
+    assert_eq!(behind(&spec, &world), [(0, 1), (1, 1), (2, 3)]);
     world.members.insert(ServerId(4), lost);
-    assert_eq!(behind(&cluster, &world), [(0, 1), (1, 4), (2, 3)]);
+    assert_eq!(behind(&spec, &world), [(0, 1), (1, 4), (2, 3)]);
 }
 
 #[test]

@@ -5,20 +5,20 @@ use operator::membership::ServerId;
 use operator::observed::certificates::CertStep;
 use operator::observed::{Instance, Observed};
 use operator::plan::{Step, carry_out, next};
-use operator::stage::{Clients, Servers, Stage};
-use operator::wanted::cluster::Cluster;
+use operator::stage::{Clients, Servers, TlsStage};
 use operator::wanted::desired::desired;
+use operator::wanted::valid_spec::ValidSpec;
 
-use super::{at_rest, check, cluster, member};
+use super::{at_rest, check, member, valid};
 
-fn at(servers: Servers, spec: &str) -> Cluster {
-    let mut cluster = cluster(spec);
-    cluster.tls.stage.servers = servers;
-    cluster
+fn at(servers: Servers, spec: &str) -> ValidSpec {
+    let mut valid_spec = valid(spec);
+    valid_spec.tls.stage.servers = servers;
+    valid_spec
 }
 
-fn said(cluster: &Cluster, world: &Observed) -> String {
-    next(cluster, &desired(cluster), world).to_string()
+fn said(spec: &ValidSpec, world: &Observed) -> String {
+    next(spec, &desired(spec), world).to_string()
 }
 
 const SERVERS: &str = "tls: {clients: Disabled}";
@@ -66,7 +66,7 @@ fn tls_goes_the_same_way_back() {
     let expected = [Servers::DialTls, Servers::AcceptBoth, Servers::Plain];
     assert_eq!(
         steps,
-        expected.map(|servers| Step::Shift(Stage { servers, clients }))
+        expected.map(|servers| Step::Shift(TlsStage { servers, clients }))
     );
 }
 
@@ -106,13 +106,13 @@ fn a_member_without_a_certificate_is_not_restarted() {
 
 #[test]
 fn a_certificate_step_that_fails_takes_turns_with_the_other_steps() {
-    let cluster = at(Servers::TlsOnly, SERVERS);
-    let mut world = at_rest(&cluster);
+    let spec = at(Servers::TlsOnly, SERVERS);
+    let mut world = at_rest(&spec);
     world.certificates.chore = Some(CertStep::MakeCa);
     world.certificates.has_failed = true;
-    assert_eq!(said(&cluster, &world), "make a CA and trust it");
+    assert_eq!(said(&spec, &world), "make a CA and trust it");
     member(&mut world, 1).instance = Instance::Stopped;
-    assert_eq!(said(&cluster, &world), "start member 1");
+    assert_eq!(said(&spec, &world), "start member 1");
     world.certificates.has_failed = false;
-    assert_eq!(said(&cluster, &world), "make a CA and trust it");
+    assert_eq!(said(&spec, &world), "make a CA and trust it");
 }

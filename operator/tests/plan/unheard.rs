@@ -6,14 +6,14 @@ use operator::observed::{Answer, Canary, Instance, Member, Observed, State, Upda
 use operator::plan::{next, plan};
 use operator::wanted::desired::desired;
 
-use crate::demo::{self, cluster};
+use crate::demo::{self, valid};
 
 pub(crate) const CHANGED: &str = "config: {tickTime: 3000}";
 pub(crate) const NO_STEP: &str = "no step";
 
 /// An ensemble in ready pods. The voter with the highest id leads.
 pub(crate) fn at_rest(from: &str) -> Observed {
-    let mut world = demo::at_rest(&cluster(from));
+    let mut world = demo::at_rest(&valid(from));
     for member in world.members.values_mut() {
         member.pod.ready = Some(true);
     }
@@ -29,7 +29,7 @@ pub(crate) fn before_promotion() -> Observed {
 }
 
 pub(crate) fn step(world: &Observed, to: &str) -> String {
-    let to = cluster(to);
+    let to = valid(to);
     let step = next(&to, &desired(&to), world).next;
     step.map_or(NO_STEP.into(), |step| step.to_string())
 }
@@ -178,11 +178,11 @@ fn only_a_silence_that_no_restart_explains_is_blamed_on_a_network_policy() {
         (Instance::Running, true, false),
         (Instance::Running, false, true),
     ] {
-        let (mut world, cluster) = (at_rest(""), cluster(""));
+        let (mut world, spec) = (at_rest(""), valid(""));
         let it = member(&mut world, 1);
         (it.answer, it.pod.ready) = (None, Some(true));
         (it.instance, it.pod.is_joining) = (instance, is_joining);
-        let plan = plan(&cluster, &desired(&cluster), &world);
+        let plan = plan(&spec, &desired(&spec), &world);
         assert_eq!(
             plan.blocked_by.concat().contains("network policy"),
             is_blamed
@@ -310,7 +310,7 @@ fn a_pod_that_starts_with_what_worked_is_not_fixed_with_a_template_on_canary() {
         let mut world = at_rest("");
         world.untried_roles = vec![Role::Voter];
         let first = member(&mut world, 1);
-        first.template_hash = Some(desired(&cluster(CHANGED)).voter.hash);
+        first.template_hash = Some(desired(&valid(CHANGED)).voter.hash);
         first.pod.canary = canary;
         let spared = member(&mut world, 2);
         spared.answer = None;

@@ -6,7 +6,7 @@ use operator::observed::Observed;
 use operator::plan::zones::emptiest;
 
 use super::{check_now, member};
-use crate::demo::{at_rest, cluster};
+use crate::demo::{at_rest, valid};
 
 const IN_A: &str = "preferredLeaderZone: a";
 
@@ -92,7 +92,7 @@ fn a_move_goes_to_the_named_voter_or_else_to_the_preferred_zone() {
 
 #[test]
 fn a_voter_prefers_the_zones_with_the_fewest_others() {
-    let mut world = at_rest(&cluster("voters: {replicas: 5}, observers: {replicas: 1}"));
+    let mut world = at_rest(&valid("voters: {replicas: 5}, observers: {replicas: 1}"));
     for (zones, id, wanted) in [
         ("aabb", 5, "c"),
         ("abca", 5, "bc"),

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use expect_test::expect;
 use operator::plan_between;
-use operator::wanted::cluster::Cluster;
+use operator::wanted::valid_spec::ValidSpec;
 use operator::wanted::validate::{decode, parse, validate};
 use serde_json::{Value, json};
 
@@ -13,9 +13,9 @@ const SPEC: &str = "spec:\n  allowEvenVoters: true\n  voters:\n    replicas: 4\n
     pod:\n    annotations:\n      team: Büro\n      backup: 'no'\n    overrides:\n      spec:\n        enableServiceLinks: true\n";
 const OTHER: &str = "apiVersion: v1\nkind: ConfigMap\ndata:\n  80: x\n  text: |\n    ---\n";
 
-fn read(bytes: &[u8]) -> Result<Cluster, String> {
-    let cluster = parse(&decode(bytes)).and_then(|it| validate(&it));
-    cluster.map_err(|problems| problems[0].to_string())
+fn read(bytes: &[u8]) -> Result<ValidSpec, String> {
+    let spec = parse(&decode(bytes)).and_then(|it| validate(&it));
+    spec.map_err(|problems| problems[0].to_string())
 }
 
 #[test]
@@ -70,7 +70,6 @@ fn spellings(text: &str) -> Vec<String> {
         ("true", "yes"),
         ("true", "On"),
         ("true", "TRUE"),
-        ("'no'", "no"),
         ("1000000", "1e+06"),
         ("1000000", "1_000_000"),
         ("1000000", "0xF4240"),
@@ -93,7 +92,7 @@ fn spellings(text: &str) -> Vec<String> {
         format!("{OTHER}---\n\u{feff}{text}"),
         format!("{text}status:\n  members: [{{}}]\n"),
         format!("{object:#}").replace("  ", "\t"),
-        format!("{{\"kind\": \"Namespace\"}}\n{object}"),
+        format!("{{\"kind\": \"Namespace\"}}\n---\n{object}"),
         json!({"kind": "ZooKeeperEnsembleList", "items": [object]}).to_string(),
     ];
     all.extend(replaced.map(|(from, to)| text.replace(from, to)));
@@ -139,11 +138,28 @@ fn several_ensembles_get_a_plan_each() {
     .assert_eq(&plan_between(Some(&from), &to).unwrap());
 }
 
+/// `kubectl` sends them as numbers and booleans too, and the API server refuses them.
 #[test]
-fn a_string_that_looks_like_a_number_stays_as_written() {
-    for word in ["0123", "12e4567", "1_000"] {
-        let cluster = read(format!("{HEAD}spec: {{restartedAt: {word}}}").as_bytes());
-        assert_eq!(cluster.unwrap().restarted_at.unwrap(), word);
+fn a_string_that_looks_like_a_number_needs_quotes() {
+    for word in ["0123", "1_000", "no"] {
+        let error = read(format!("{HEAD}spec: {{restartedAt: {word}}}").as_bytes()).unwrap_err();
+        assert!(
+            error.starts_with("spec.restartedAt") && error.contains("quot"),
+            "{error}"
+        );
+        let spec = read(format!("{HEAD}spec: {{restartedAt: '{word}'}}").as_bytes());
+        assert_eq!(spec.unwrap().restarted_at.unwrap(), word);
+    }
+}
+
+#[test]
+fn an_encoding_without_a_mark_is_named() {
+    let text = format!("{HEAD}{SPEC}");
+    let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let latin1 = text.chars().map(|c| u8::try_from(c).unwrap()).collect();
+    for bytes in [utf16, latin1] as [Vec<u8>; 2] {
+        let error = read(&bytes).unwrap_err();
+        assert!(error.ends_with("as UTF-8"), "{error}");
     }
 }
 

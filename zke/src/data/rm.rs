@@ -127,9 +127,12 @@ async fn some_children(client: &Client, parent: &str) -> Result<Vec<String>> {
         Ok(Response::Names(names)) => Ok(names.iter().map(|it| path::join(parent, it)).collect()),
         Ok(other) => unreachable!("a list is no {other:?}"),
         Err(error) if error.code() == Some(ErrorCode::NO_NODE) => Ok(Vec::new()),
-        Err(error) if error.code() == Some(ErrorCode::UNIMPLEMENTED) => Err(error).context(TOO_OLD),
+        Err(error) if error.code() == Some(ErrorCode::UNIMPLEMENTED) => {
+            Err(error).context(IS_APACHE)
+        }
         Err(error) => Err(error.into()),
     }
 }
 
-const TOO_OLD: &str = "this server cannot list children in parts. Upgrade it to 0.4.0, or raise its clientMemoryLimitInMb";
+const IS_APACHE: &str =
+    "this server cannot list children in parts: it is Apache's. Ask one that runs zookeeper-node";

@@ -131,8 +131,7 @@ impl Change {
 /// get the same id.
 pub fn replacement(ensemble: &ZooKeeperEnsemble, old: &MemberStatus, has_left: &mut bool) -> State {
     let (id, role) = (old.id, old.role.as_str());
-    let unseen =
-        || State::Underway("waiting for the operator, 0.4.0 or later, to see the request".into());
+    let unseen = || State::Underway("waiting for the operator to see the request".into());
     let Some(status) = current(ensemble) else {
         return unseen();
     };

@@ -1,13 +1,16 @@
 //! Changes the text of a manifest. It only inserts fields and replaces single values, so comments,
 //! layout and other documents stay. The operator's parser then checks that nothing else has
 //! changed.
+//!
+//! `yamlpatch` would not do: it sees only the first document of a file, and so cannot pass
+//! `an_edit_touches_nothing_but_its_field`.
 
 use std::cmp::Reverse;
 use std::ops::Range;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use operator_model::crd::{KIND, ZooKeeperEnsemble};
-use operator_model::wanted::earlier::{as_accepted, validate_after};
+use operator_model::wanted::accepted::{as_accepted, validate_after};
 use operator_model::wanted::validate::{Problem, parse};
 use serde_json::Value;
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, Span, StructureStyle};

@@ -10,7 +10,7 @@ use node_core::replica::acl::SUPER;
 use operator_model::crd::ZooKeeperEnsemble;
 use operator_model::crd::rebalance::{KeepOff, RebalanceState, RebalanceStatus};
 use operator_model::membership::{Role, ServerId};
-use operator_model::plan::rebalance::{Host, SETTLE, Shed, TOO_OLD, next_round, shares};
+use operator_model::plan::rebalance::{CANNOT_SHED, Host, SETTLE, Shed, next_round, shares};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 use zoo::answers::{Mode, Srvr};
@@ -94,7 +94,7 @@ async fn count(members: &[(ServerId, &Endpoint)]) -> Result<Vec<Host>> {
         let srvr = srvr.with_context(|| format!("member {id} does not answer"))?;
         let mode = Srvr(&srvr).mode();
         let mode = mode.with_context(|| format!("member {id} does not serve"))?;
-        let sessions = Usage::parse(&srvr).context(TOO_OLD)?.sessions;
+        let sessions = Usage::parse(&srvr).context(CANNOT_SHED)?.sessions;
         anyhow::Ok(sessions.map(|sessions| Host {
             id: *id,
             role: match mode == Mode::Observer {

@@ -4,7 +4,6 @@
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -19,8 +18,6 @@ use operator_model::crd::pod::CONTAINER;
 use operator_model::crd::{GROUP, ZooKeeperEnsemble};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use super::cluster::{Cluster, answer};
 use super::folder::Folder;
@@ -297,21 +294,10 @@ async fn local_metrics(folder: &Folder, home: &str) -> Result<String> {
     folder.check_operator()?;
     let record: Value = serde_yaml::from_slice(&folder.file(&format!("{home}/member.yaml"))?)?;
     let port: u16 = serde_json::from_value(record["metricsPort"].clone())?;
-    let (mut socket, mut reply) = (
-        TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?,
-        String::new(),
-    );
-    socket
-        .write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n")
-        .await?;
-    socket.take(FILE_BYTES).read_to_string(&mut reply).await?;
-    let parts = reply
-        .split_once("\r\n\r\n")
-        .filter(|(head, _)| head.split(' ').nth(1) == Some("200"));
-    Ok(parts
-        .with_context(|| format!("port {port} serves no metrics"))?
-        .1
-        .to_owned())
+    let address = format!("127.0.0.1:{port}");
+    let page = web::get(&address, "/metrics", FILE_BYTES as usize).await;
+    page.map_err(anyhow::Error::from_boxed)
+        .with_context(|| format!("port {port} serves no metrics"))
 }
 
 const METRICS_PORT: u16 = 7000;

@@ -17,7 +17,7 @@ pub(super) struct Member<'a> {
     address: String,
     session: Option<Client>,
     /// True if it does not know the request. Each further one would leave it a session to expire.
-    is_too_old: bool,
+    is_apache: bool,
 }
 
 impl<'a> Member<'a> {
@@ -27,18 +27,18 @@ impl<'a> Member<'a> {
             servers,
             address,
             session: None,
-            is_too_old: false,
+            is_apache: false,
         }
     }
 
     /// Lets a `window` pass, and returns its samples.
     pub(super) async fn look(&mut self, window: Duration) -> Result<Activity> {
-        ensure!(!self.is_too_old, TOO_OLD);
+        ensure!(!self.is_apache, IS_APACHE);
         let looked = self.wait_and_ask(window).await;
         if let Err(error) = &looked {
             self.close().await;
-            self.is_too_old = code(error) == Some(ErrorCode::UNIMPLEMENTED);
-            ensure!(!self.is_too_old, TOO_OLD);
+            self.is_apache = code(error) == Some(ErrorCode::UNIMPLEMENTED);
+            ensure!(!self.is_apache, IS_APACHE);
         }
         looked
     }
@@ -79,4 +79,4 @@ async fn ask(session: &Client, window: Duration) -> Result<Activity> {
 }
 
 const TIME_LIMIT: Duration = Duration::from_secs(3);
-const TOO_OLD: &str = "it takes no samples: it is Apache's server, or older than 0.3.0";
+const IS_APACHE: &str = "it takes no samples: it is Apache's server";

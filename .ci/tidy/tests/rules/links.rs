@@ -55,7 +55,7 @@ fn a_missing_file_or_heading_is_noticed() {
 
 #[test]
 fn links_and_anchors_are_found_outside_of_code() {
-    let page = "# A `b.c`?\n[`x`](one) `[y](no)` <img src=\"two\">\n```\n# no\n[z](no)\n```\n## A bc\n[w]: #three\n<a id=\"d\">";
+    let page = "# A `b.c`?\n[`x`](one) `[y](no)` <img src=\"two\">\n```\n# no\n[z](no)\n```\n## A bc\n[w]\n\n[w]: #three\n\n<a id=\"d\">";
     let expected = [(2, "one"), (2, "two"), (8, "#three")];
     assert_eq!(links(page), expected.map(|(at, to)| (at, to.to_owned())));
     assert_eq!(Vec::from_iter(anchors(page)), ["a-bc", "a-bc-1", "d"]);

@@ -16,7 +16,7 @@ use e2e::config::{Ports, loopback};
 use e2e::histogram::Histogram;
 use e2e::mix::DATA;
 use e2e::report::ratio;
-use e2e::servers::{self, MAX_WAIT, four_letter_word, wait_for};
+use e2e::servers::{self, MAX_WAIT, wait_for};
 
 use crate::args::Args;
 use crate::results::Sample;
@@ -124,7 +124,7 @@ impl Etcd {
     /// Waits for a leader, and returns its index.
     pub(crate) fn wait_leader(&self) -> Result<usize> {
         let leads = |ports: &Ports| {
-            four_letter_word(loopback(ports.client), "GET /metrics HTTP/1.0\r\n\r\n")
+            e2e::http::get(loopback(ports.client), "/metrics", &[])
                 .is_ok_and(|text| text.contains("\netcd_server_is_leader 1"))
         };
         wait_for("etcd's leader", MAX_WAIT, || {

@@ -1,7 +1,6 @@
-//! `helm upgrade` from each earlier release with its values, while clients write. A first attempt
+//! `helm upgrade` from the last release with its values, while clients write. A first attempt
 //! is rolled back halfway.
 
-mod api_versions;
 mod way_back;
 
 use std::collections::BTreeSet;
@@ -27,40 +26,25 @@ use crate::{Stage, clients};
 /// Time limit for a rollout. The operator waits about 40 s for the clients of each old member.
 const AT_REST: Duration = Duration::from_secs(600);
 
-/// A chart value and a part of a spec that only the first release would take as they are meant.
-const OF_FIRST: [&str; 2] = [
-    "monitoring.prometheusRule.withoutLeader.seconds=30",
-    "  config: {quorum.auth.enableSasl: 'false'}\n  pod: {overrides: {spec: {serviceAccountName: default}}}\n",
-];
-/// The same for the second release.
-const OF_SECOND: [&str; 2] = ["updatesAtOnce=2", "  config: {audit.enabled: 'true'}\n"];
-const OF_LATER: [&str; 2] = ["updatesAtOnce=2", ""];
-
 #[test]
 fn helm_upgrades_a_running_ensemble_and_can_take_that_back() -> Result<()> {
-    for release in releases::earlier()? {
-        needs::cluster(&[Capability::LoadImages])?;
-        needs::helm()?;
-        let stage = Stage::set(
-            &format!("helm upgrade from {release}"),
-            &format!("from-{release}"),
-        )?;
-        let upgraded = upgrade(&stage, release);
-        // The other tests need the usual operator, whatever has happened.
-        upgraded.and(stage.operator.install())?;
-        stage.passed()?;
-    }
-    Ok(())
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::LoadImages])?;
+    needs::helm()?;
+    let stage = Stage::set("helm upgrade from the last release", "from-last")?;
+    let upgraded = upgrade(&stage, releases::LAST);
+    // The other tests need the usual operator, whatever has happened.
+    upgraded.and(stage.operator.install())?;
+    stage.passed()
 }
 
 #[test]
 fn an_upgrade_takes_one_rollout_or_none_if_the_image_is_held() -> Result<()> {
-    const RELEASE: &str = "effdd796";
     needs::long_on_cluster()?;
     needs::cluster(&[Capability::LoadImages])?;
     needs::helm()?;
     let stage = Stage::set("an upgrade with a held image", "held-image")?;
-    let upgraded = upgrade_with_held_image(&stage, RELEASE);
+    let upgraded = upgrade_with_held_image(&stage, releases::LAST);
     upgraded.and(stage.operator.install())?;
     stage.passed()
 }
@@ -87,10 +71,9 @@ fn upgrade_with_held_image(stage: &Stage, release: &str) -> Result<()> {
         );
         anyhow::Ok(all.len() - before.len())
     };
-    // That release accepts the smaller size without effect.
     rollout(
         "a restart by the old operator",
-        json!({"image": old, "restartedAt": "1", "voters": {"storage": {"size": "1Gi"}}}),
+        json!({"image": old, "restartedAt": "1"}),
     )?;
     let bed = Bed::start(&ensemble, &clients::on_connect(&ensemble, clients::FEW)?)?;
     let before = pods::look(namespace, "demo")?;
@@ -143,10 +126,7 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
         wait_for_members(&ensemble, &new, 4)?;
         ensemble.wait_at_rest(AT_REST).map(drop)
     };
-    match release {
-        releases::FIRST | releases::SECOND => finish()?,
-        _ => under_real_clients(&ensemble, connect, finish)?,
-    }
+    under_real_clients(&ensemble, connect, finish)?;
     let after = ensemble.see()?.leader_changes();
     load.wait_progress(20, Duration::from_secs(60))?;
     say(format!(
@@ -192,19 +172,14 @@ fn under_real_clients(
 /// Puts an earlier release in place of the usual operator, and starts three voters and an observer
 /// with it.
 fn install<'a>(stage: &'a Stage, release: &str, image: &str) -> Result<Ensemble<'a>> {
-    let [value, spec] = match release {
-        releases::FIRST => OF_FIRST,
-        releases::SECOND => OF_SECOND,
-        _ => OF_LATER,
-    };
     let chart = releases::chart_with_images(release)?;
     install_chart(
         stage.operator,
         &chart,
         release,
-        &format!("nodeImage={image},{value}"),
+        &format!("nodeImage={image},updatesAtOnce=2"),
     )?;
-    let more = format!("{spec}  storage: {{size: 1Gi, log: {{size: 1Gi}}}}\n");
+    let more = "  storage: {size: 1Gi, log: {size: 1Gi}}\n".to_owned();
     let manifest = Wanted {
         more,
         ..Wanted::new(3, 1)

@@ -1,5 +1,5 @@
-//! An ensemble of 0.5.0 with TLS, a backup and observers is upgraded to the end, and goes back.
-//! Then this release restores the backup that both have written, and continues it.
+//! An ensemble of the last release with TLS, a backup and observers is upgraded to the end, and
+//! goes back. Then this release restores the backup that both have written, and continues it.
 
 use std::path::Path;
 use std::time::Duration;

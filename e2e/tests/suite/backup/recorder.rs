@@ -13,7 +13,7 @@ use e2e::client::{Client, Request, flags};
 use e2e::roaming::Roaming;
 use e2e::servers::{MAX_WAIT, wait_for};
 use fastrand::Rng;
-use node_client::{Acl, CreateMode, Frozen, op, perms};
+use node_client::{Acl, CreateMode, op, perms};
 use node_core::proto::client::Request as Op;
 
 /// The record of one client.
@@ -101,8 +101,8 @@ fn choose(rng: &mut Rng, root: &str, tree: &Tree) -> Request {
         14..18 => create(&format!("{root}/queue-"), flags::SEQUENTIAL),
         18..22 => create(&child, flags::EPHEMERAL),
         22..27 => Request::of(&Op::Multi(vec![
-            op::set(path, data.clone(), None).thaw(),
-            op::create(&child, data, CreateMode::Persistent).thaw(),
+            op::set(path, data.clone(), None),
+            op::create(&child, data, CreateMode::Persistent),
         ])),
         27..32 => {
             let perms = perms::ALL - perms::CREATE * i32::from(rng.bool());

@@ -11,7 +11,7 @@ use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, four_letter_word};
 use e2e::tools::APACHE_NEWEST;
 use e2e::writers::{Writers, stop_and_check};
-use node_client::{Acl, CreateMode, CreateOptions, Frozen, Id, op, perms};
+use node_client::{Acl, CreateMode, CreateOptions, Id, op, perms};
 
 use super::SESSIONS;
 use super::moving::pass_the_lead_to;
@@ -73,7 +73,7 @@ fn each_kind_opens_the_files_of_the_other() -> Result<()> {
         let mut client = Client::connect(address, Duration::from_secs(40))?;
         client.authenticate(SUPER)?;
         for request in (0..10).flat_map(|n| one_of_each(&format!("/turn-{turn}-{n}"))) {
-            let code = client.call(&Request::of(&request.clone().thaw()))?.err;
+            let code = client.call(&Request::of(&request.clone()))?.err;
             ensure!(code == 0, "{request:?} fails with {code}");
         }
         written = Some(read()?);

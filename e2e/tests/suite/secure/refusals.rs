@@ -48,7 +48,6 @@ fn server_ports(server: &Server) -> [Port; 2] {
         id: CLAIMED.0,
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
-        late_syncs: false,
         wants_master: false,
     };
     let mut learner = BytesMut::new();

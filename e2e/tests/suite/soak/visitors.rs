@@ -11,7 +11,7 @@ use anyhow::{Result, bail, ensure};
 use e2e::check;
 use e2e::client::{self, Client, Reply};
 use e2e::servers::{MAX_WAIT, wait_for};
-use node_client::{CreateMode, ErrorCode, Frozen, Request, Stat, op};
+use node_client::{CreateMode, ErrorCode, Request, Stat, op};
 use node_core::replica::acl::digest_id;
 
 /// Each has one session at a time.
@@ -167,7 +167,7 @@ impl Tenant {
         client.authenticate(&self.login()).ok()?;
         let requests = self
             .requests()
-            .map(|(request, _)| client::Request::of(&request.thaw()));
+            .map(|(request, _)| client::Request::of(&request));
         let replies = client.pipeline(&requests).ok()?;
         let events = client.events.len();
         if !self.visits.is_multiple_of(ABANDON_EVERY) {
@@ -227,7 +227,7 @@ fn admit(tenants: &[Tenant], member: SocketAddr) -> Result<()> {
     let mut client = superuser(member)?;
     let mut create = |path: &str, data: &str| -> Result<()> {
         let request = op::create(path, data.to_owned(), CreateMode::Persistent);
-        let code = client.call(&client::Request::of(&request.thaw()))?.err;
+        let code = client.call(&client::Request::of(&request))?.err;
         ensure!(code == 0, "cannot create {path}: code {code}");
         Ok(())
     };

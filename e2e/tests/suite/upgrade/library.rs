@@ -11,7 +11,6 @@ use e2e::servers::{Ensemble, Kind, Spec};
 use e2e::{needs, releases};
 use tempfile::TempDir;
 
-const PROGRAM: &str = include_str!("../../../../node/client/examples/tour.rs");
 const OUTPUT: &str = r#"NodeDataChanged
 b"12"
 refused with -103
@@ -19,7 +18,7 @@ refused with -103
 NodeChildrenChanged"#;
 
 #[test]
-fn a_program_for_the_client_of_0_3_compiles_and_runs() -> Result<()> {
+fn a_program_for_the_last_release_compiles_and_runs() -> Result<()> {
     needs::long()?;
     let _alone = crate::alone("a program for an earlier node-client");
     let ensemble = Ensemble::start(&Spec::new(Kind::Ours, 3, 0))?;
@@ -30,8 +29,12 @@ fn a_program_for_the_client_of_0_3_compiles_and_runs() -> Result<()> {
     );
     let project = project.path();
     fs::create_dir(project.join("src"))?;
-    fs::write(project.join("src/main.rs"), PROGRAM)?;
-    for sources in [releases::sources("effdd796")?, today] {
+    let last = releases::sources(releases::LAST)?;
+    fs::copy(
+        last.join("node/client/examples/tour.rs"),
+        project.join("src/main.rs"),
+    )?;
+    for sources in [last, today] {
         fs::write(
             project.join("Cargo.toml"),
             manifest(&sources.join("node/client")),

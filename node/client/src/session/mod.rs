@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 
 use crate::chroot::path_of;
 use crate::error::Error;
-use crate::frames::{SET_WATCHES_XID, Ticket, Xids, split_reply, write_open};
+use crate::frames::{SET_WATCHES_XID, Ticket, Xids, split_reply, write_request};
 use crate::state::End;
 use crate::watchers::{Event, Watcher, Watchers};
 
@@ -154,7 +154,6 @@ impl Session {
             ErrorCode::OK => Ok(Response::decode(op, body).map_err(io::Error::other)?),
             _ => {
                 let path = path_of(request).cloned().unwrap_or_default();
-                let op = crate::OpCode::of(op);
                 Err(Error::Refused { code, op, path })
             }
         };
@@ -215,8 +214,8 @@ impl Session {
         {
             self.watchers.request(path);
         }
-        let xid = self.xids.next_open(call.request.op());
-        write_open(xid, &call.request, out);
+        let xid = self.xids.next(call.request.op());
+        write_request(xid, &call.request, out);
         self.in_flight.push_back((xid, call));
         self.sent = now;
     }

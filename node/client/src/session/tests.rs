@@ -7,7 +7,6 @@ use tokio::sync::mpsc;
 
 use super::*;
 use crate::frames::take_frame;
-use crate::frozen::Frozen;
 use crate::op;
 use crate::watchers::{Kind, Notice};
 
@@ -109,10 +108,10 @@ fn error(mut answer: Answer) -> Error {
 #[test]
 fn a_call_in_flight_fails_with_its_connection_and_one_that_waits_goes_on() {
     let mut play = Play::new();
-    let lost = play.call(op::delete("/a", None).thaw(), None);
+    let lost = play.call(op::delete("/a", None), None);
     play.sent();
-    let mut kept = play.call(op::delete("/b", None).thaw(), None);
-    assert_eq!(play.reconnect(), [(2, op::delete("/b", None).thaw())]);
+    let mut kept = play.call(op::delete("/b", None), None);
+    assert_eq!(play.reconnect(), [(2, op::delete("/b", None))]);
     assert!(error(lost).may_have_been_carried_out());
     play.reply(2, 7, Ok(Response::Empty)).unwrap();
     assert_eq!(kept.try_recv().unwrap(), Ok(Response::Empty));
@@ -123,8 +122,8 @@ fn a_call_in_flight_fails_with_its_connection_and_one_that_waits_goes_on() {
 fn the_end_tells_sent_calls_from_unsent_ones_and_reaches_the_watches() {
     let mut play = Play::new();
     let mut watch = play.watch(Kind::Data, "/a");
-    let sent = play.call(op::set("/a", vec![0; OUTPUT_BYTES], None).thaw(), None);
-    let unsent = play.call(op::delete("/a", None).thaw(), None);
+    let sent = play.call(op::set("/a", vec![0; OUTPUT_BYTES], None), None);
+    let unsent = play.call(op::delete("/a", None), None);
     play.sent();
     play.session.end(&End::Expired);
     assert!(error(sent).may_have_been_carried_out());
@@ -208,7 +207,7 @@ fn a_connection_that_breaks_between_two_pieces_of_watches_loses_no_event() {
 #[test]
 fn an_unknown_operation_may_be_refused_ahead_of_its_turn() {
     let mut play = Play::new();
-    let _earlier = play.call(op::get("/a").thaw(), None);
+    let _earlier = play.call(op::get("/a"), None);
     let unknown = play.call(Request::WhoAmI, None);
     play.sent();
     let outcome = play.reply(2, -1, Err(ErrorCode::UNIMPLEMENTED));
@@ -219,7 +218,7 @@ fn an_unknown_operation_may_be_refused_ahead_of_its_turn() {
 #[test]
 fn a_reply_that_makes_no_sense_breaks_the_connection() {
     let mut play = Play::new();
-    let call = play.call(op::set("/a", "", None).thaw(), None);
+    let call = play.call(op::set("/a", "", None), None);
     play.sent();
     assert!(play.session.receive(Bytes::from("short")).is_err());
     assert!(play.reply(2, 1, Ok(Response::Empty)).is_err());
@@ -232,10 +231,7 @@ fn a_reply_that_makes_no_sense_breaks_the_connection() {
 fn nothing_is_sent_after_a_close() {
     let mut play = Play::new();
     play.session.close();
-    assert_eq!(
-        error(play.call(op::get("/a").thaw(), None)),
-        End::Closed.into()
-    );
+    assert_eq!(error(play.call(op::get("/a"), None)), End::Closed.into());
     assert_eq!(play.sent(), [(1, Request::CloseSession)]);
     let outcome = play.reply(1, 1, Ok(Response::Empty));
     assert!(matches!(outcome, Err(Stop::Ended(End::Closed))));

@@ -10,7 +10,6 @@ use super::question::Question;
 use super::session::is_password;
 use super::work::Work;
 use super::{Context, Member, Mode};
-use crate::earlier;
 use crate::limits::Limit;
 use crate::peer::effect::{Forward, Input};
 use crate::proto::client::{ConnectRequest, ConnectResponse, OpCode, Request};
@@ -69,14 +68,13 @@ impl Member {
             return self.begin_session(cx, connection, client, &request);
         }
         let named = request.password.as_deref().unwrap_or_default();
-        let is_right = is_password(&self.password(session), named);
-        if !is_right && self.ids.password(session).is_none() {
+        let Some(password) = self.ids.password(session) else {
             // The other servers know the secret, which is just being introduced. So the session may
             // well be alive, and the client must not hear that it has expired.
             cx.work(Work::Close(connection));
             return;
-        }
-        if !is_right {
+        };
+        if !is_password(&password, named) {
             cx.work(client.expired(connection, is_reader));
             return;
         }
@@ -186,13 +184,9 @@ impl Member {
         Some(self.accepted(client, false))
     }
 
-    fn password(&self, session: SessionId) -> [u8; 16] {
-        let known = self.ids.password(session);
-        known.unwrap_or_else(|| earlier::password(session))
-    }
-
     pub(super) fn accepted(&self, client: Client, is_reader: bool) -> ConnectResponse {
-        let password = self.password(client.session);
+        let password = self.ids.password(client.session);
+        let password = password.expect("a session is made or resumed only with its password");
         ConnectResponse {
             protocol_version: 0,
             timeout_ms: client.timeout_ms,

@@ -517,7 +517,7 @@ impl Member {
     }
 
     fn settled(&mut self, cx: &mut Context<'_>) {
-        let Mode::Settling(records_moves) = *self.service.mode() else {
+        let Mode::Settling { records_moves } = *self.service.mode() else {
             return;
         };
         let is_fenced = self.returns_to_leader();

@@ -11,7 +11,6 @@ use crate::peer::effect::{Forward, Input, LinkId};
 use crate::peer::site::{changes_membership, may_request};
 use crate::proto::client::{OpCode, Request, Response};
 use crate::proto::code::ErrorCode;
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::ForwardedRequest;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::SessionId;
@@ -61,10 +60,7 @@ impl Member {
                 return self.run(cx);
             }
             // Such a leader might never answer.
-            Mode::Learner(_)
-                if self.peer.leader_lacks(Extension::ClickHouseWrites)
-                    && is_extension(&request) =>
-            {
+            Mode::Learner(_) if self.peer.learns_from_apache() && is_extension(&request) => {
                 cx.work(Work::Reached(Limit::OldLeader, session));
                 self.pipeline.answer(session, place);
                 return self.release_syncs(cx, session);
@@ -91,7 +87,7 @@ impl Member {
             }
             Mode::Learner(_) => self.forward(cx, request),
             // The next leader will get it.
-            Mode::Stopped | Mode::AwaitingFence | Mode::Settling(_) => {}
+            Mode::Stopped | Mode::AwaitingFence | Mode::Settling { .. } => {}
         }
     }
 

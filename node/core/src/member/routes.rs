@@ -22,7 +22,6 @@ use super::{Context, Member};
 use crate::peer::effect::LinkId;
 use crate::proto::client::Request;
 use crate::proto::election::PeerState;
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Route;
 use crate::zxid::{SessionId, Time};
 
@@ -76,7 +75,7 @@ impl Member {
     /// A site may not: with the route of one of home's servers, it could fence that one off.
     pub(super) fn may_name_route(&self) -> bool {
         self.peer.state() != PeerState::Leading
-            && !self.peer.leader_lacks(Extension::Routes)
+            && !self.peer.learns_from_apache()
             && !self.peer.is_site()
     }
 

@@ -41,7 +41,9 @@ pub(super) enum Mode {
     /// It is back with the same leader: see [`routes`](super::routes).
     AwaitingFence,
     /// With the next period's [`records_moves`](Period::records_moves).
-    Settling(bool),
+    Settling {
+        records_moves: bool,
+    },
     /// With the syncs in flight, oldest first.
     Learner(VecDeque<(SessionId, Place)>),
     Leader(Box<Leading>),
@@ -105,7 +107,9 @@ impl Service {
         let overdue = || self.held.as_ref()?.due.keys().next().copied();
         match &self.mode {
             Mode::Leader(leading) => may_propose().then(|| leading.next_deadline()),
-            Mode::Stopped | Mode::AwaitingFence | Mode::Settling(_) | Mode::Learner(_) => overdue(),
+            Mode::Stopped | Mode::AwaitingFence | Mode::Settling { .. } | Mode::Learner(_) => {
+                overdue()
+            }
         }
     }
 
@@ -114,7 +118,7 @@ impl Service {
     }
 
     pub(super) fn settle(&mut self, records_moves: bool) {
-        self.mode = Mode::Settling(records_moves);
+        self.mode = Mode::Settling { records_moves };
     }
 
     /// Begins a period, as a learner unless it is given a leader's state.

@@ -8,10 +8,9 @@
 //! leader may be slow.
 
 use super::{Peer, Role, Roles};
+use crate::peer::core::Context;
 use crate::peer::effect::{Leave, LinkId};
-use crate::peer::local::Context;
 use crate::proto::election::Notification;
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::zxid::ServerId;
 
@@ -62,7 +61,7 @@ impl Roles {
         match &self.current {
             Role::Following(learner) => {
                 learner.leave_if_deposed(cx, from, n)?;
-                learner.leave_if_stalled(cx.local, from, n)
+                learner.leave_if_stalled(cx.core, from, n)
             }
             _ => Ok(()),
         }
@@ -76,9 +75,12 @@ impl Roles {
             }
             _ => Vec::new(),
         };
-        let observers = self.relay.iter().flat_map(|relay| relay.feature_levels());
+        let observers = self
+            .observer_master
+            .iter()
+            .flat_map(|master| master.feature_levels());
         let all = own.into_iter().chain(observers);
-        all.filter_map(|(link, feature_level)| feature_level.has(Extension::Alive).then_some(link))
+        all.filter_map(|(link, feature_level)| feature_level.is_extended().then_some(link))
             .collect()
     }
 }

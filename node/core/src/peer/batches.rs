@@ -3,9 +3,9 @@
 
 use super::{Peer, Role, Roles};
 use crate::limits;
+use crate::peer::core::Context;
 use crate::peer::effect::{Input, Leave, LinkId};
-use crate::peer::local::Context;
-use crate::peer::zab::relay::Relay;
+use crate::peer::zab::observer_master::ObserverMaster;
 use crate::proto::quorum::Packet;
 
 impl Peer {
@@ -40,9 +40,13 @@ impl Peer {
         };
         learner.link() == link
             && learner.is_broadcasting()
-            && self.roles.relay.as_ref().is_none_or(Relay::is_idle)
-            && self.local.is_whole()
-            && self.local.history.bytes() <= limits::BATCH_HISTORY_BYTES
+            && self
+                .roles
+                .observer_master
+                .as_ref()
+                .is_none_or(ObserverMaster::is_idle)
+            && self.core.is_whole()
+            && self.core.history.bytes() <= limits::BATCH_HISTORY_BYTES
     }
 }
 

@@ -2,8 +2,8 @@
 
 use super::{Role, Roles};
 use crate::peer::cause::LeaveCause;
+use crate::peer::core::Context;
 use crate::peer::effect::Leave;
-use crate::peer::local::Context;
 
 impl Roles {
     pub(super) fn disk_blocked(
@@ -11,24 +11,24 @@ impl Roles {
         cx: &mut Context<'_>,
         blocked: bool,
     ) -> Result<(), Leave> {
-        cx.local.disk_blocked = blocked;
+        cx.core.disk_blocked = blocked;
         match &mut self.current {
             Role::Leading(leader) if leader.is_established() => {
-                leader.hand_over_if_blocked(cx.now, cx.local)
+                leader.hand_over_if_blocked(cx.now, cx.core)
             }
-            Role::Leading(_) if cx.local.waits_for_log() => {
+            Role::Leading(_) if cx.core.waits_for_log() => {
                 Err(Leave::look(LeaveCause::Disk, "the disk is blocked"))
             }
             Role::Following(learner) | Role::Observing(learner)
-                if !learner.is_broadcasting() && cx.local.waits_for_log() =>
+                if !learner.is_broadcasting() && cx.core.waits_for_log() =>
             {
                 Err(Leave::look(LeaveCause::Disk, "the disk is blocked"))
             }
-            Role::Looking(_) if cx.local.waits_for_log() => {
+            Role::Looking(_) if cx.core.waits_for_log() => {
                 self.look(cx, "the disk is blocked".into());
                 Ok(())
             }
-            Role::Calling(_) if cx.local.waits_for_log() => {
+            Role::Calling(_) if cx.core.waits_for_log() => {
                 Err(Leave::look(LeaveCause::Disk, "the disk is blocked"))
             }
             Role::Settling => {
@@ -46,7 +46,7 @@ impl Roles {
             self.current,
             Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted
         );
-        match cx.local.disk_blocked && !waits {
+        match cx.core.disk_blocked && !waits {
             true => Err(Leave::look(
                 LeaveCause::Disk,
                 "too much data is queued for the disk",
@@ -57,7 +57,7 @@ impl Roles {
 
     /// Looks for a leader again once the log has caught up.
     pub(super) fn settle(&mut self, cx: &mut Context<'_>) {
-        if !cx.local.waits_for_log() {
+        if !cx.core.waits_for_log() {
             self.look(cx, "the log has caught up".into());
         }
     }

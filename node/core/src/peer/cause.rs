@@ -41,6 +41,7 @@ causes! {
         Replaced, "replaced", "a server with its id has connected again";
         Diverged, "diverged", "its tree differs from that of a quorum, so it starts over";
         Protocol, "protocol", "it has sent a packet that the protocol does not allow here";
+        TooOld, "too_old", "it runs a release before 0.6.0; upgrade to 0.6.0 first";
         SameId, "same_id", "it has this server's own id";
         OtherMembership, "other_membership", "its list of servers does not fit this server's";
         Reconfiguring, "reconfiguring", "it has no vote yet, and must wait for the end of a reconfiguration";
@@ -66,6 +67,7 @@ causes! {
         LaterEpoch, "later_epoch", "a voter has promised a later epoch than the leader's";
         Disk, "disk", "this server's disk is full or hangs";
         Protocol, "protocol", "the other side has broken the protocol";
+        TooOld, "too_old", "the leader runs a release before 0.6.0; upgrade to 0.6.0 first";
         SourceBehind, "source_behind", "the source of this standby has lost data";
     }
 }

@@ -30,7 +30,7 @@ pub struct LinkId(u64);
 
 impl LinkId {
     const DIALLED: u64 = 1 << 63;
-    const RELAYED: u64 = 1 << 62;
+    const VIA_MASTER: u64 = 1 << 62;
     const OF_SITE: u64 = 1 << 61;
 
     /// The `n`th connection that the shell accepted.
@@ -47,14 +47,14 @@ impl LinkId {
 
     /// The same number for a connection to the port of an observer master, at either end.
     #[must_use]
-    pub fn relayed(self) -> Self {
-        Self(self.0 | Self::RELAYED)
+    pub fn via_master(self) -> Self {
+        Self(self.0 | Self::VIA_MASTER)
     }
 
     /// True if this connects an observer and an observer master.
     #[must_use]
-    pub fn is_relayed(self) -> bool {
-        self.0 & Self::RELAYED != 0
+    pub fn is_via_master(self) -> bool {
+        self.0 & Self::VIA_MASTER != 0
     }
 
     /// The same number for a connection that was accepted from a site.
@@ -272,8 +272,8 @@ pub enum Effect {
     /// Send [`PROBE_BYTES`](crate::limits::PROBE_BYTES) over the election connection to this
     /// server, if there is one.
     Probe(ServerId),
-    /// Connect to the leader's quorum port, or to an observer master if the link [is
-    /// relayed](LinkId::is_relayed).
+    /// Connect to the leader's quorum port, or to an observer master if the link [says
+    /// so](LinkId::is_via_master).
     Dial {
         /// The id of that server, or [`HOME`].
         leader: ServerId,

@@ -2,9 +2,9 @@
 
 use super::{Role, Roles};
 use crate::peer::cause::LeaveCause;
+use crate::peer::core::Context;
 use crate::peer::effect::{Effect, Input, Leave, Notice, Reason, RoleInfo};
 use crate::peer::election::Election;
-use crate::peer::local::Context;
 use crate::peer::site::call::Call;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::Packet;
@@ -32,8 +32,8 @@ pub(super) fn reason_for(input: &Input, leader: Option<ServerId>) -> Reason {
 
 impl Roles {
     pub(super) fn end_role(&mut self, cx: &mut Context<'_>, leave: Leave, reason: Reason) {
-        if let Some(relay) = self.relay.take() {
-            relay.close(cx.effects);
+        if let Some(master) = self.observer_master.take() {
+            master.close(cx.effects);
         }
         match leave {
             Leave::Look(cause, why) => {
@@ -43,13 +43,13 @@ impl Roles {
             }
             Leave::Resign(why) => {
                 let was_blocked = matches!(&self.current, Role::Leading(it) if it.resigns_for_disk);
-                let (reason, cause, why) = match was_blocked || cx.local.disk_blocked {
+                let (reason, cause, why) = match was_blocked || cx.core.disk_blocked {
                     true => (Reason::Disk, LeaveCause::Disk, format!("bad disk: {why}")),
                     false => (Reason::HandOver, LeaveCause::HandOver, why),
                 };
                 cx.effects.push(Effect::Left(cause));
                 self.leave(cx, reason);
-                let until = cx.now.after(cx.local.timing.resign_ms);
+                let until = cx.now.after(cx.core.timing.resign_ms);
                 self.start_election(cx, why, Some(until));
             }
             Leave::Halt(why) => {
@@ -64,39 +64,39 @@ impl Roles {
         // For a while, do not vote for the leader we are leaving. That includes this server if it
         // led without gaining a quorum.
         let leader = self
-            .leader(cx.local)
-            .filter(|leader| *leader != cx.local.my_id || !self.is_serving());
+            .leader(cx.core)
+            .filter(|leader| *leader != cx.core.my_id || !self.is_serving());
         match &self.current {
             Role::Leading(leader) => leader.close(cx, reason),
             Role::Following(learner) | Role::Observing(learner) => learner.close(cx.effects),
             Role::Calling(call) => call.close(cx),
             Role::Looking(_) | Role::Settling | Role::Halted => {}
         }
-        let mut avoid_ms = cx.local.timing.avoid_ms;
+        let mut avoid_ms = cx.core.timing.avoid_ms;
         if self.is_serving() {
             cx.effects.push(Effect::LeaderLost(reason));
-            cx.local.elections.setbacks = 0;
-            cx.local.has_served = true;
-            cx.local.elections.slow_attempts = 0;
+            cx.core.elections.setbacks = 0;
+            cx.core.has_served = true;
+            cx.core.elections.slow_attempts = 0;
         } else {
             // The others do not try it at the same time. If each avoided it for less time than it
             // tries, they might never agree on another.
             if matches!(&self.current, Role::Following(l) | Role::Observing(l) if l.is_calling()) {
-                avoid_ms = avoid_ms.max(2 * cx.local.connect_ms());
+                avoid_ms = avoid_ms.max(2 * cx.core.connect_ms());
             }
-            cx.local.elections.setbacks = cx.local.elections.setbacks.saturating_add(1);
-            cx.local.elections.slow_attempts = cx.local.elections.slow_attempts.saturating_add(1);
+            cx.core.elections.setbacks = cx.core.elections.setbacks.saturating_add(1);
+            cx.core.elections.slow_attempts = cx.core.elections.slow_attempts.saturating_add(1);
         }
         // An observer master that hangs still has its connections.
         let hanging = self.observer_master().filter(|_| reason == Reason::Silence);
         if let Some(leader) = hanging.or(leader) {
-            let until = cx.local.elections.avoided.entry(leader).or_default();
+            let until = cx.core.elections.avoided.entry(leader).or_default();
             *until = cx.now.after(avoid_ms).max(*until);
         }
         #[cfg(feature = "mutants")]
         {
             if mutant!(Zk4712) && !matches!(self.current, Role::Leading(_)) {
-                cx.local.history.forget_unflushed();
+                cx.core.history.forget_unflushed();
             }
         }
     }
@@ -116,12 +116,12 @@ impl Roles {
             cx.effects.push(Notice::StopServing);
         }
         self.announce(cx, PeerState::Looking, None, why);
-        if cx.local.waits_for_log() {
+        if cx.core.waits_for_log() {
             self.current = Role::Settling;
             return;
         }
-        if cx.local.is_site() {
-            self.current = Role::Calling(Call::new(cx.now, cx.local));
+        if cx.core.is_site() {
+            self.current = Role::Calling(Call::new(cx.now, cx.core));
             return;
         }
         let (election, elected) = Election::start(cx, abstain_until);
@@ -138,7 +138,7 @@ impl Roles {
     ) {
         cx.effects.push(Effect::RoleChanged(RoleInfo {
             state,
-            epoch: cx.local.epochs.current,
+            epoch: cx.core.epochs.current,
             leader,
             why,
         }));

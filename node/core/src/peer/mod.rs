@@ -17,35 +17,35 @@ pub mod backlog;
 mod batches;
 mod blocked_disk;
 pub mod cause;
+mod core;
 mod digests;
 mod early;
 pub mod effect;
 pub mod election;
 mod leaving;
-mod local;
 pub mod logged_diff;
-mod relaying;
-mod seen;
+mod observer_master;
+mod query;
 pub(crate) mod site;
 mod timing;
 mod zab;
 
 use crate::peer::cause::LeaveCause;
+pub use crate::peer::core::history_state;
+pub use crate::peer::core::history_state::Recovered;
+pub use crate::peer::core::standby::Standby;
+use crate::peer::core::{Context, PeerCore};
+pub use crate::peer::core::{PeerConfig, PeerOptions};
 use crate::peer::early::EarlyLearners;
 pub use crate::peer::effect::HOME;
 use crate::peer::effect::{Answer, Effect, Effects, Forward, Input, Leave, LinkId, Output};
 use crate::peer::election::{Elected, Election};
-pub use crate::peer::local::history_state;
-pub use crate::peer::local::history_state::Recovered;
-pub use crate::peer::local::standby::Standby;
-use crate::peer::local::{Context, Local};
-pub use crate::peer::local::{PeerConfig, PeerOptions};
 use crate::peer::site::call::Call;
 use crate::peer::site::screen::screen;
 pub use crate::peer::timing::Timing;
 use crate::peer::zab::leader::Leader;
 use crate::peer::zab::learner::Learner;
-use crate::peer::zab::relay::Relay;
+use crate::peer::zab::observer_master::ObserverMaster;
 use crate::proto::election::{Notification, PeerState};
 use crate::proto::quorum::{Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
@@ -65,7 +65,7 @@ enum Role {
 
 /// One server of an ensemble.
 pub struct Peer {
-    local: Local,
+    core: PeerCore,
     roles: Roles,
     /// Time of the last step.
     stepped_at: Time,
@@ -92,25 +92,25 @@ impl Peer {
     ) -> Self {
         let (end, last_seen_config) = (recovered.last_zxid, recovered.last_seen_config.clone());
         let mut peer = Self {
-            local: Local::new(config, options, recovered, now),
+            core: PeerCore::new(config, options, recovered, now),
             roles: Roles {
                 current: Role::Settling,
                 links_dialled: 0,
                 early: EarlyLearners::default(),
-                relay: None,
+                observer_master: None,
             },
             stepped_at: now,
             suspended_ms: 0,
             started: Effects::default(),
         };
         let mut effects = Effects::default();
-        peer.local
+        peer.core
             .replace_config((end, last_seen_config), &mut effects);
         // The proposed configuration was saved when it was proposed. Saving it again would override
         // addresses that the administrator has corrected in the files since.
         effects.retain(|output| !matches!(output, Output::Effect(Effect::SaveNextConfig(_))));
-        let cx = &mut Context::new(now, &mut peer.local, &mut effects);
-        cx.local.explain_promotion(cx.effects);
+        let cx = &mut Context::new(now, &mut peer.core, &mut effects);
+        cx.core.explain_promotion(cx.effects);
         peer.roles.look(cx, "started".into());
         peer.started = effects;
         peer
@@ -119,26 +119,26 @@ impl Peer {
     /// Notes the version of the configuration that was committed before the restart. No older one
     /// is taken from a vote.
     pub fn recall_config_version(&mut self, version: Zxid) {
-        self.local.configs.recall(version);
+        self.core.configs.recall(version);
     }
 
     /// Keeps this many committed transactions in memory (`commitLogCount`) instead of 500.
     pub fn keep_recent(&mut self, count: usize) {
-        self.local.history.keep(count);
+        self.core.history.keep(count);
     }
 
     /// Names the servers in this one's zone that may be its observer master.
     pub fn set_near_servers(&mut self, ids: Vec<ServerId>) {
-        self.local.near_servers = ids;
+        self.core.near_servers = ids;
     }
 
     /// Limits the recent transactions in memory, and the tree that this server can hold. Both are
     /// in bytes.
     pub fn limit_memory(&mut self, history: usize, tree: Option<usize>) {
-        self.local.history.keep_bytes = history;
+        self.core.history.keep_bytes = history;
         match tree {
-            Some(bytes) => self.local.tree_limits.insert(self.local.my_id, bytes),
-            None => self.local.tree_limits.remove(&self.local.my_id),
+            Some(bytes) => self.core.tree_limits.insert(self.core.my_id, bytes),
+            None => self.core.tree_limits.remove(&self.core.my_id),
         };
     }
 
@@ -152,7 +152,7 @@ impl Peer {
         }
         self.notice_pause(now);
         self.roles
-            .step(&mut Context::new(now, &mut self.local, effects), input);
+            .step(&mut Context::new(now, &mut self.core, effects), input);
     }
 
     /// The deadline for the next `Input::Tick`.
@@ -161,15 +161,15 @@ impl Peer {
         if !self.started.is_empty() {
             return Time(0);
         }
-        let local = &self.local;
+        let core = &self.core;
         // Tick at least this often, or a suspension of this process would go unnoticed.
-        let look = self.stepped_at.after(local.timing.beat_ms());
+        let look = self.stepped_at.after(core.timing.beat_ms());
         let role = match &self.roles.current {
-            Role::Looking(election) => election.next_deadline(self.stepped_at, local),
+            Role::Looking(election) => election.next_deadline(self.stepped_at, core),
             Role::Calling(call) => call.next_deadline(),
-            Role::Leading(leader) => leader.next_deadline(self.stepped_at, local).min(look),
+            Role::Leading(leader) => leader.next_deadline(self.stepped_at, core).min(look),
             Role::Following(learner) | Role::Observing(learner) => {
-                learner.next_deadline(local).min(look)
+                learner.next_deadline(core).min(look)
             }
             Role::Settling | Role::Halted => Time(u64::MAX),
         };
@@ -183,7 +183,7 @@ impl Peer {
     /// would.
     pub(crate) fn renew_leaders_lease(&mut self, now: Time) {
         if let Role::Leading(leader) = &self.roles.current {
-            leader.renew_lease(now, &mut self.local);
+            leader.renew_lease(now, &mut self.core);
         }
     }
 
@@ -200,34 +200,34 @@ impl Peer {
         if late_ms == 0 {
             return;
         }
-        let is_pause = late_ms >= self.local.timing.beat_ms();
+        let is_pause = late_ms >= self.core.timing.beat_ms();
         // A long batch of inputs delays the tick, too. Meanwhile a leader neither requests nor
         // reads session reports.
-        if now >= due.after(self.local.timing.beat_ms()) {
+        if now >= due.after(self.core.timing.beat_ms()) {
             self.suspended_ms += late_ms;
         }
         match &mut self.roles.current {
             Role::Looking(election) if is_pause => {
-                election.extend_deadlines(now, &self.local);
+                election.extend_deadlines(now, &self.core);
             }
-            Role::Leading(leader) => leader.extend_deadlines(now, late_ms, &self.local),
+            Role::Leading(leader) => leader.extend_deadlines(now, late_ms, &self.core),
             Role::Following(learner) | Role::Observing(learner) => {
-                learner.extend_deadlines(now, late_ms, &self.local);
-                self.local.excuse_lag(now, late_ms);
+                learner.extend_deadlines(now, late_ms, &self.core);
+                self.core.excuse_lag(now, late_ms);
             }
             Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => {}
         }
     }
 }
 
-/// The current role, and the state needed to start the next. Separate from [`Local`], which the
+/// The current role, and the state needed to start the next. Separate from [`PeerCore`], which the
 /// [`Context`] borrows.
 struct Roles {
     current: Role,
     links_dialled: u64,
     early: EarlyLearners,
     /// Set while this server serves under the leader itself, and so can be an observer master.
-    relay: Option<Relay>,
+    observer_master: Option<ObserverMaster>,
 }
 
 impl Roles {
@@ -239,9 +239,9 @@ impl Roles {
         let Some(input) = screen(cx, self.is_serving(), input) else {
             return;
         };
-        let reason = leaving::reason_for(&input, self.leader(cx.local));
-        let outcome = match cx.local.options.has_masters() {
-            true => self.route_with_relay(cx, input),
+        let reason = leaving::reason_for(&input, self.leader(cx.core));
+        let outcome = match cx.core.options.has_masters() {
+            true => self.route_as_master(cx, input),
             false => self.route(cx, input),
         };
         if let Err(leave) = outcome {
@@ -273,11 +273,11 @@ impl Roles {
             Input::LogSuffices(link) => self.log_suffices(cx, link),
             Input::SnapshotLacks { link, path } => self.snapshot_lacks(cx, link, &path)?,
             Input::SnapshotSaved(zxid) => {
-                cx.local.history.snapshot_saved(zxid);
+                cx.core.history.snapshot_saved(zxid);
                 self.flushed(cx)?;
             }
             Input::Flushed(zxid) => {
-                cx.local.history.set_flushed(zxid);
+                cx.core.history.set_flushed(zxid);
                 self.flushed(cx)?;
             }
             Input::Truncated(zxid) => self.truncated(cx, zxid)?,
@@ -305,20 +305,20 @@ impl Roles {
     }
 
     fn election_link(&mut self, cx: &mut Context<'_>, peer: ServerId, up: bool) {
-        cx.local.link(peer, up);
+        cx.core.link(peer, up);
         match &mut self.current {
             Role::Looking(election) => {
                 let elected = election.link(cx, peer, up);
                 self.start_role(cx, elected);
             }
-            Role::Leading(leader) if up => leader.hurry(cx.now, cx.local),
+            Role::Leading(leader) if up => leader.hurry(cx.now, cx.core),
             _ => {}
         }
     }
 
     fn sign_of_life(&mut self, cx: &mut Context<'_>, link: LinkId) {
         match &mut self.current {
-            Role::Leading(leader) => leader.sign_of_life(cx.now, cx.local, link),
+            Role::Leading(leader) => leader.sign_of_life(cx.now, cx.core, link),
             Role::Following(learner) | Role::Observing(learner) => {
                 learner.sign_of_life(cx.now, link);
             }
@@ -338,9 +338,9 @@ impl Roles {
     }
 
     fn log_suffices(&mut self, cx: &mut Context<'_>, link: LinkId) {
-        match (&mut self.current, &mut self.relay) {
+        match (&mut self.current, &mut self.observer_master) {
             (Role::Leading(leader), _) => leader.log_suffices(cx, link),
-            (_, Some(relay)) => relay.log_suffices(cx, link),
+            (_, Some(master)) => master.log_suffices(cx, link),
             (_, None) => {}
         }
     }
@@ -348,7 +348,7 @@ impl Roles {
     fn snapshot_lacks(&self, cx: &mut Context<'_>, link: LinkId, path: &str) -> Result<(), Leave> {
         match &self.current {
             Role::Observing(learner) if learner.link() == link => {
-                cx.local
+                cx.core
                     .refuse_source(cx.now, learner.leader(), path, cx.effects);
                 Err(Leave::look(
                     LeaveCause::SourceBehind,
@@ -389,14 +389,14 @@ impl Roles {
 
     fn resign(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         match &mut self.current {
-            Role::Leading(leader) => leader.resign(cx.now, cx.local),
+            Role::Leading(leader) => leader.resign(cx.now, cx.core),
             _ => Ok(()),
         }
     }
 
     fn hand_over_to(&mut self, cx: &Context<'_>, id: ServerId) -> Result<(), Leave> {
         match &mut self.current {
-            Role::Leading(leader) => leader.hand_over_to(cx.now, cx.local, id),
+            Role::Leading(leader) => leader.hand_over_to(cx.now, cx.core, id),
             _ => Ok(()),
         }
     }
@@ -405,7 +405,7 @@ impl Roles {
         let late = self.early.overdue(cx.now);
         cx.effects.extend(late.into_iter().map(Effect::CloseLink));
         match &mut self.current {
-            Role::Looking(_) if cx.local.restore_without_leader(cx.effects) => {
+            Role::Looking(_) if cx.core.restore_without_leader(cx.effects) => {
                 self.look(cx, "this server votes again".into());
                 Ok(())
             }
@@ -429,24 +429,24 @@ impl Roles {
     /// Handles a vote: takes part in the election, or answers with the outcome of the last one.
     fn notification(&mut self, cx: &mut Context<'_>, from: ServerId, n: &Notification) {
         // Either would answer as one that looks, and so be answered forever.
-        if from == cx.local.my_id || matches!(self.current, Role::Settling | Role::Calling(_)) {
+        if from == cx.core.my_id || matches!(self.current, Role::Settling | Role::Calling(_)) {
             return;
         }
-        let is_first = cx.local.elections.heard_from.insert(from);
-        cx.local.note_role(from, n, is_first);
-        cx.local.note_list(from, n);
-        let is_voter = cx.local.configs.is_voter(from);
+        let is_first = cx.core.elections.heard_from.insert(from);
+        cx.core.note_role(from, n, is_first);
+        cx.core.note_list(from, n);
+        let is_voter = cx.core.configs.is_voter(from);
         let state = self.state();
         // Answer only servers that are looking for a leader. Two servers that have one would answer
         // each other forever.
         let asks = n.state == PeerState::Looking;
         let Role::Looking(election) = &mut self.current else {
             if asks {
-                let notification = cx.local.notification(
+                let notification = cx.core.notification(
                     from,
                     state,
-                    cx.local.elections.round,
-                    cx.local.elections.vote,
+                    cx.core.elections.round,
+                    cx.core.elections.vote,
                 );
                 cx.effects.push(Effect::Notify {
                     to: from,
@@ -455,16 +455,16 @@ impl Roles {
             }
             return;
         };
-        if cx.local.reconfig_enabled
-            && n.config != cx.local.configs.text()
+        if cx.core.reconfig_enabled
+            && n.config != cx.core.configs.text()
             && let Ok(config) = QuorumConfig::parse(&n.config)
-            && cx.local.configs.yields_to(config.version)
-            && cx.local.takes_config(&config)
+            && cx.core.configs.yields_to(config.version)
+            && cx.core.takes_config(&config)
             // The sender may have got its vote while this server was down.
             && (is_voter || config.is_voter(from))
         {
-            let differs = !config.same_members(cx.local.configs.committed());
-            cx.local.activate_config(config.into(), cx.effects);
+            let differs = !config.same_members(cx.core.configs.committed());
+            cx.core.activate_config(config.into(), cx.effects);
             if differs {
                 self.look(cx, "received a newer configuration".into());
                 return;
@@ -485,10 +485,10 @@ impl Roles {
         let Some(Elected { vote, round }) = elected else {
             return;
         };
-        cx.local.elections.vote = vote;
-        cx.local.elections.round = round;
+        cx.core.elections.vote = vote;
+        cx.core.elections.round = round;
         let early = self.early.take();
-        if vote.leader == cx.local.my_id {
+        if vote.leader == cx.core.my_id {
             self.announce(cx, PeerState::Leading, Some(vote.leader), "elected".into());
             match Leader::start(cx) {
                 Ok(leader) => self.current = Role::Leading(leader),
@@ -507,14 +507,14 @@ impl Roles {
         cx.effects
             .extend(early.map(|(link, _)| Effect::CloseLink(link)));
         let link = next_link(&mut self.links_dialled);
-        let state = if cx.local.only_observes() {
+        let state = if cx.core.only_observes() {
             PeerState::Observing
         } else {
             PeerState::Following
         };
         self.announce(cx, state, Some(vote.leader), "elected".into());
         let learner = Learner::start(cx, vote.leader, link);
-        self.current = match cx.local.only_observes() {
+        self.current = match cx.core.only_observes() {
             true => Role::Observing(learner),
             false => Role::Following(learner),
         };
@@ -533,13 +533,13 @@ impl Roles {
 
     fn link_up(&mut self, cx: &mut Context<'_>, link: LinkId) {
         match &mut self.current {
-            Role::Leading(leader) if !link.is_dialled() => leader.link_up(cx.now, cx.local, link),
+            Role::Leading(leader) if !link.is_dialled() => leader.link_up(cx.now, cx.core, link),
             Role::Following(learner) | Role::Observing(learner) if link.is_dialled() => {
                 learner.link_up(cx, link);
             }
             Role::Calling(call) => call.link_up(cx, link),
             Role::Looking(_) if !link.is_dialled() => {
-                let until = cx.now.after(cx.local.timing.early_learner_ms);
+                let until = cx.now.after(cx.core.timing.early_learner_ms);
                 if !self.early.connect(link, until) {
                     cx.effects.push(Effect::CloseLink(link));
                 }
@@ -551,9 +551,9 @@ impl Roles {
     fn link_down(&mut self, cx: &mut Context<'_>, link: LinkId) -> Result<(), Leave> {
         self.early.disconnect(link);
         match &mut self.current {
-            Role::Leading(leader) => leader.link_down(cx.local, link),
+            Role::Leading(leader) => leader.link_down(cx.core, link),
             Role::Following(learner) | Role::Observing(learner) => {
-                learner.link_down(cx.now, cx.local, link)
+                learner.link_down(cx.now, cx.core, link)
             }
             Role::Calling(call) => {
                 call.link_down(cx, link);
@@ -594,13 +594,13 @@ impl Roles {
     }
 
     fn truncated(&mut self, cx: &mut Context<'_>, zxid: Zxid) -> Result<(), Leave> {
-        if !cx.local.history.is_truncating() {
+        if !cx.core.history.is_truncating() {
             return Err(Leave::Halt(format!(
                 "the log was truncated to {zxid} without a request"
             )));
         }
-        cx.local.history.truncated(zxid);
-        cx.local.forget_config_after(zxid, cx.effects);
+        cx.core.history.truncated(zxid);
+        cx.core.forget_config_after(zxid, cx.effects);
         match &mut self.current {
             Role::Following(learner) | Role::Observing(learner) => learner.truncated(cx),
             Role::Settling => {

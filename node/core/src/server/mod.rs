@@ -288,11 +288,6 @@ impl Server {
         self.snapshots.is_log_long()
     }
 
-    /// Another name for [`end_batch`](Self::end_batch).
-    pub fn end_turn(&mut self, clock: Clock, most: usize, out: &mut Output) {
-        self.end_batch(clock, most, out);
-    }
-
     /// Puts work at the front of the queue, such as work from [`end_batch`](Self::end_batch) that
     /// was not done in time.
     pub fn put_back(&mut self, rest: impl DoubleEndedIterator<Item = Work>) {

@@ -135,7 +135,7 @@ inline stop_standby(i) {
 }
 
 /*
- * peer/local/standby.rs. The administrator names the position of one standby, which need not be the
+ * peer/core/standby.rs. The administrator names the position of one standby, which need not be the
  * highest. All up to there must survive, and no epoch of the source may be used again.
  */
 inline begin_promoted() {

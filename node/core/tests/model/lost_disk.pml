@@ -1,5 +1,5 @@
 /*
- * Voting after a lost disk: peer/local/history_state.rs and peer/zab/learner/question.rs
+ * Voting after a lost disk: peer/core/history_state.rs and peer/zab/learner/question.rs
  *
  * The server has forgotten its acks and its promises. It observes until a leader has sent it
  * everything, and either the other voters' words or the leader's proof show that nobody relies on

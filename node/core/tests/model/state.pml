@@ -42,7 +42,7 @@
 mtype:Role = { Looking, Candidate, Opening, Leading, Resigning, Connected, Synced, Stranded };
 
 typedef Server {
-    /* On disk: peer/local/mod.rs */
+    /* On disk: peer/core/mod.rs */
     unsigned log : 12;
     unsigned accepted : 3;      /* The last epoch that it has promised to follow. A leader's own epoch. */
     unsigned current : 3;       /* The epoch of its history. */
@@ -94,7 +94,7 @@ short promoted_at;              /* standby.promoteAt */
     ((s[i].is_reconfigured || IS_MAJORITY(set, OLD_VOTERS)) && \
      (!s[i].is_reconfigured && (!HAS_PROPOSED(i) || BUG == OldQuorumSuffices) || IS_MAJORITY(set, NEW_VOTERS)))
 
-/* ---- Who takes part: peer/local/mod.rs and peer/local/standby.rs ---- */
+/* ---- Who takes part: peer/core/mod.rs and peer/core/standby.rs ---- */
 
 #define IS_VOTER(i)         HAS(VOTERS(i), i)
 #define ONLY_OBSERVES(i)    (!IS_VOTER(i) || !s[i].is_whole)
@@ -121,7 +121,7 @@ typedef Question {
 
 Question question[3];
 
-/* ---- The server that has lost its disk: peer/local/history_state.rs ---- */
+/* ---- The server that has lost its disk: peer/core/history_state.rs ---- */
 
 /* The last statement of a server that does not lead. It may be out of date. */
 typedef Word {

@@ -205,7 +205,7 @@ impl<'a> Day<'a> {
 
     /// The master's requests are held up, so some arrive after those that the observer sends again.
     fn cut_off_master(&mut self) {
-        let Some((observer, master)) = self.some_relayed() else {
+        let Some((observer, master)) = self.some_with_master() else {
             return;
         };
         let (leader, until) = (self.world.leader().unwrap(), self.world.now + 400);
@@ -227,7 +227,7 @@ impl<'a> Day<'a> {
     }
 
     fn strand_observer(&mut self) {
-        let Some((observer, master)) = self.some_relayed() else {
+        let Some((observer, master)) = self.some_with_master() else {
             return;
         };
         self.excused.push(observer);
@@ -281,10 +281,10 @@ impl<'a> Day<'a> {
     }
 
     /// An observer that has a master, with that master.
-    fn some_relayed(&mut self) -> Option<(ServerId, ServerId)> {
+    fn some_with_master(&mut self) -> Option<(ServerId, ServerId)> {
         let masters = self.masters().into_iter();
-        let relayed = Vec::from_iter(masters.filter_map(|(id, master)| Some((id, master?))));
-        self.world.rng.pick(&relayed)
+        let pairs = Vec::from_iter(masters.filter_map(|(id, master)| Some((id, master?))));
+        self.world.rng.pick(&pairs)
     }
 
     fn until_all_are_served(&mut self) {

@@ -267,8 +267,8 @@ impl World {
         let node = self.nodes.get_mut(&to).unwrap();
         node.links_accepted += 1;
         let accepted = LinkId::accepted(node.links_accepted);
-        let accepted = if link.is_relayed() {
-            accepted.relayed()
+        let accepted = if link.is_via_master() {
+            accepted.via_master()
         } else if is_of_site {
             accepted.of_site()
         } else {
@@ -343,7 +343,7 @@ impl World {
 
     /// The learner that a leader or an observer master serves on this connection.
     pub(crate) fn learner_at(&self, end: End) -> Option<ServerId> {
-        match end.2.is_relayed() || end.2.is_of_site() {
+        match end.2.is_via_master() || end.2.is_of_site() {
             true => self.ends.get(&end).map(|other| other.0),
             false => self.peer(end.0).learner_of(end.2),
         }

@@ -40,7 +40,7 @@ pub(crate) fn run_after(begin: impl Fn(&mut World), seed: u64, traced: bool) -> 
     let scenario = Scenario::of(seed, None);
     run_seed(seed, &scenario.setup, traced, |world| {
         world.note(|| format!("{scenario:?}"));
-        world.options.has_relays = seed % 4 == 3;
+        world.options.has_master_port = seed % 4 == 3;
         world.options.masters_from = (seed % 4 == 1).then_some(1);
         begin(world);
         scenario.run(world);

@@ -102,8 +102,7 @@ impl Setup {
             return Ok(None);
         };
         let text = match self.jaas.as_str() {
-            "" => String::from_utf8_lossy(&encoding::plain(&read_bytes(Path::new(path))?))
-                .into_owned(),
+            "" => encoding::text(&read_bytes(Path::new(path))?),
             made => made.to_owned(),
         };
         let wrong = |line, text| ConfigError::Problems(vec![Problem::at(path, line, text)]);

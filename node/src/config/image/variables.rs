@@ -34,8 +34,10 @@ impl Variables {
                 continue;
             };
             let bytes = read(path).map_err(|error| wrong(format!("{name}: {error}")))?;
-            let text = String::from_utf8(encoding::plain(&bytes))
-                .map_err(|_| wrong(format!("{name}: save {path} as UTF-8")))?;
+            let text = encoding::text(&bytes);
+            if text.contains(['\0', '\u{fffd}']) {
+                return Err(wrong(format!("{name}: save {path} as UTF-8")));
+            }
             supplied.push((target.to_owned(), text));
         }
         self.0.extend(supplied);

@@ -109,7 +109,13 @@ impl SitePort {
         let stream = web::in_turn(acceptor.accept(stream)).await.ok()?;
         let (mut wire, mut input) = (Wire::Tls(Box::new(stream.into())), BytesMut::new());
         let fingerprint = tls::fingerprint(wire.certificate()?);
-        let hello = read_line(&mut wire, &mut input, Hello::parse).await.ok()?;
+        let line = read_line(&mut wire, &mut input, |line| Some(line.to_owned()));
+        let line = line.await.ok()?;
+        if Hello::is_below_floor(&line) {
+            let who = format!("{from}, a site that {}", zoo::BELOW_FLOOR);
+            self.shared.metrics.reached(Limit::UnknownServer, &who);
+        }
+        let hello = Hello::parse(&line)?;
         let id = hello.id;
         if self.admission(&fingerprint, id).is_none() {
             let who = format!(

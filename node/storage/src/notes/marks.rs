@@ -171,8 +171,7 @@ fn encode(count: u64, known: Known) -> Vec<u8> {
     let flags = bit(known.has_ends, HAS_ENDS)
         | bit(known.records_flushes, RECORDS_FLUSHES)
         | bit(known.is_file_ours, IS_FILE_OURS);
-    // After a rollback, release `fd1aefd` takes flags in the magic number for damage. But it
-    // ignores a negative last field.
+    // Stored marks have the flags in either place, and the last field holds them while it is free.
     let (magic, installing) = match known.installing {
         Some(zxid) => (MAGIC | flags, zxid.0.cast_unsigned()),
         None => (MAGIC, !flags),

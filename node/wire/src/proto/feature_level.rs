@@ -1,83 +1,38 @@
-//! The negotiation of all extensions of Apache's protocol between servers
+//! The negotiation of the extensions of Apache's protocol between servers
 //! (docs/reference/protocol.md §4.13).
 //!
 //! A learner offers its latest feature level, and the leader answers with the latest one that both
 //! know. Both numbers stand in the field for the protocol's version, of which other servers only
 //! check that it is not too low. So nobody gets a byte that it does not expect. To add an
-//! extension, raise [`FeatureLevel::LATEST`], name it in [`Extension`], and use it only behind
-//! [`FeatureLevel::has`].
+//! extension, raise [`FeatureLevel::LATEST`], and use it only behind a method that asks for it.
 
-use super::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION};
+use super::quorum::{FIRST_VERSION, LeaderInfo, LearnerInfo, PROTOCOL_VERSION};
 use crate::zxid::{ServerId, Zxid};
 
 /// A set of extensions. Each feature level contains all earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FeatureLevel(u8);
 
-/// A departure from Apache's protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extension {
-    /// The leader answers a sync or a question about a session once a quorum has confirmed it, so
-    /// perhaps after later commits.
-    ConfirmedAnswers,
-    /// The leader logs a transaction when a client moves to another server with its session.
-    RecordedMoves,
-    /// The leader pings a learner that is still synchronizing.
-    EarlyPings,
-    /// The leader's pings grant leases.
-    Leases,
-    /// One ACK stands for all earlier proposals.
-    CumulativeAcks,
-    /// ACKEPOCH and TRUNC carry a transaction's header, which tells two histories apart.
-    Headers,
-    /// A learner that gets a snapshot drops its own log.
-    SnapshotReplacesLog,
-    /// A leader that steps down on purpose says so.
-    HandoverNotice,
-    /// The leader takes ClickHouse's writes.
-    ClickHouseWrites,
-    /// A handover notice can name the next leader.
-    Successor,
-    /// A server whose pings or answers are held up says that it is alive.
-    Alive,
-    /// Servers tell the limits of their memory, and compare their trees. A learner applies a long
-    /// DIFF while it arrives.
-    Health,
-    /// A learner tells with its digest when its tree has agreed with others, and what it has
-    /// copied. No repair begins without that.
-    Witnesses,
-    /// A learner's requests name their [route](super::quorum::Route), so it can keep its clients
-    /// when it comes back within an epoch.
-    Routes,
-}
-
 impl FeatureLevel {
     /// No extension.
     pub const APACHE: Self = Self(0);
-    /// The oldest set of extensions.
-    pub const FIRST: Self = Self(1);
+    /// That of [`zoo::FLOOR`], the oldest release that this one works with.
+    pub const FLOOR: Self = Self(6);
     /// All extensions that this release knows.
     pub const LATEST: Self = Self(6);
 
-    /// True if both sides of a connection with this feature level know the extension.
+    /// True if both sides of a connection are our servers, and so know leases, cumulative ACKs,
+    /// headers in ACKEPOCH and TRUNC, routes, and the packets HANDOVER, ALIVE and HEALTH.
     #[must_use]
-    pub fn has(self, extension: Extension) -> bool {
-        let since = match extension {
-            Extension::ConfirmedAnswers
-            | Extension::RecordedMoves
-            | Extension::EarlyPings
-            | Extension::Leases
-            | Extension::CumulativeAcks
-            | Extension::Headers
-            | Extension::SnapshotReplacesLog
-            | Extension::HandoverNotice => 1,
-            Extension::ClickHouseWrites => 2,
-            Extension::Successor => 3,
-            Extension::Alive | Extension::Health => 4,
-            Extension::Witnesses => 5,
-            Extension::Routes => 6,
-        };
-        self.0 >= since
+    pub fn is_extended(self) -> bool {
+        self >= Self::FLOOR
+    }
+
+    /// True if the other side is one of our servers that is too old. It must not pass for
+    /// Apache's, because it would use some extensions regardless.
+    #[must_use]
+    pub fn is_below_floor(self) -> bool {
+        Self::APACHE < self && self < Self::FLOOR
     }
 
     /// The answer by which a leader agrees to this feature level.
@@ -85,7 +40,6 @@ impl FeatureLevel {
     pub fn answer(self) -> LeaderInfo {
         LeaderInfo {
             protocol: self.protocol(),
-            records_moves: false,
         }
     }
 
@@ -111,7 +65,6 @@ impl LearnerInfo {
             id,
             protocol: FeatureLevel::LATEST.protocol(),
             config_version,
-            late_syncs: false,
             wants_master: false,
         }
     }
@@ -120,12 +73,6 @@ impl LearnerInfo {
     #[must_use]
     pub fn feature_level(&self) -> FeatureLevel {
         FeatureLevel::shared_with(self.protocol)
-    }
-
-    /// Our leader's answer.
-    #[must_use]
-    pub fn answer(&self) -> LeaderInfo {
-        self.feature_level().answer()
     }
 }
 
@@ -136,7 +83,3 @@ impl LeaderInfo {
         FeatureLevel::shared_with(self.protocol)
     }
 }
-
-/// Feature level N is sent as this plus N. It leaves Apache room for minor versions, and does not
-/// claim its next major one.
-const FIRST_VERSION: i32 = 0x1_7a00;

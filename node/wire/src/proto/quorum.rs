@@ -25,17 +25,24 @@ pub use route::Route;
 /// Apache's protocol version ("Zab 1.0", since 3.4).
 pub const PROTOCOL_VERSION: i32 = 0x10000;
 
-/// Follows the protocol version in LEADERINFO if this leader records moves of clients ("move").
-const RECORDS_MOVES: i32 = 0x6d6f_7665;
+/// The version that a first packet stands for. The oldest servers below the floor send Apache's,
+/// and append a word.
+fn version_of(protocol: i32, appended: &[u8]) -> i32 {
+    match appended {
+        b"sync" | b"move" => FIRST_VERSION + 1,
+        _ => protocol,
+    }
+}
+
+/// Feature level N is sent as this plus N. It leaves Apache room for minor versions, and does not
+/// claim its next major one.
+pub(super) const FIRST_VERSION: i32 = 0x1_7a00;
 
 /// The leader's properties in LEADERINFO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderInfo {
     /// [`PROTOCOL_VERSION`], or the number of a [feature level](super::feature_level).
     pub protocol: i32,
-    /// True if `move` is appended, as in releases before 0.2.0. [`Self::feature_level`] tells what
-    /// the leader does.
-    pub records_moves: bool,
 }
 
 impl Jute for LeaderInfo {
@@ -43,18 +50,12 @@ impl Jute for LeaderInfo {
 
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
         let protocol = input.read()?;
-        let rest = input.rest();
-        Ok(Self {
-            protocol,
-            records_moves: rest == RECORDS_MOVES.to_be_bytes()[..],
-        })
+        let protocol = version_of(protocol, &input.rest());
+        Ok(Self { protocol })
     }
 
     fn write(&self, out: &mut BytesMut) {
         self.protocol.write(out);
-        if self.records_moves {
-            RECORDS_MOVES.write(out);
-        }
     }
 }
 
@@ -73,10 +74,6 @@ record! {
     }
 }
 
-/// Follows the configuration's version in FOLLOWERINFO and OBSERVERINFO if this learner accepts
-/// late answers to syncs ("sync").
-const LATE_SYNCS: i32 = 0x7379_6e63;
-
 /// A learner's properties in its first packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LearnerInfo {
@@ -86,8 +83,6 @@ pub struct LearnerInfo {
     pub protocol: i32,
     /// The version of its committed configuration.
     pub config_version: Zxid,
-    /// True if `sync` is appended, as in release `f096d7d7`.
-    pub late_syncs: bool,
     /// True if `mstr` is appended: this observer knows that it calls no leader, and asks for an
     /// observer master. Without that, a follower must not answer at its quorum port, because the
     /// caller would take it for the leader.
@@ -102,9 +97,8 @@ impl Jute for LearnerInfo {
         let rest = input.rest();
         Ok(Self {
             id,
-            protocol,
+            protocol: version_of(protocol, &rest),
             config_version,
-            late_syncs: rest == LATE_SYNCS.to_be_bytes()[..],
             wants_master: rest == WANTS_MASTER.to_be_bytes()[..],
         })
     }
@@ -113,9 +107,7 @@ impl Jute for LearnerInfo {
         self.id.write(out);
         self.protocol.write(out);
         self.config_version.write(out);
-        if self.late_syncs {
-            LATE_SYNCS.write(out);
-        } else if self.wants_master {
+        if self.wants_master {
             WANTS_MASTER.write(out);
         }
     }

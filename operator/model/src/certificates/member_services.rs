@@ -6,7 +6,7 @@
 
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Observed};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 pub(super) struct MemberServices<'a> {
     observed: &'a Observed,
@@ -19,7 +19,7 @@ pub(super) struct MemberServices<'a> {
 }
 
 impl<'a> MemberServices<'a> {
-    pub(super) fn of(cluster: &Cluster, observed: &'a Observed) -> Self {
+    pub(super) fn of(spec: &ValidSpec, observed: &'a Observed) -> Self {
         let (mut of_voters, mut of_observers) = (Vec::new(), Vec::new());
         for (id, host) in &observed.services.hosts {
             let member = observed.members.get(id);
@@ -40,7 +40,7 @@ impl<'a> MemberServices<'a> {
         }
         Self {
             observed,
-            are_verified: cluster.tls.is_used_by_clients(),
+            are_verified: spec.tls.is_used_by_clients(),
             of_voters,
             of_observers,
         }

@@ -15,7 +15,7 @@ use time::OffsetDateTime;
 
 use super::pem::{Certificate, Credential};
 use crate::observed::certificates::Holder;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Why a certificate or a store could not be made.
 #[derive(Debug, Error)]
@@ -41,14 +41,14 @@ pub enum MintError {
 type Subject<'a> = (&'a str, &'a str);
 
 /// Makes a CA. Its name is unique, because some clients find an issuer by its name alone.
-pub(super) fn ca(cluster: &Cluster, now: Timestamp) -> Result<Credential, MintError> {
+pub(super) fn ca(spec: &ValidSpec, now: Timestamp) -> Result<Credential, MintError> {
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mark = hex::encode(&Sha256::digest(key.public_key_raw())[..MARK_BYTES]);
-    let name = ca_prefix(cluster) + &mark;
+    let name = ca_prefix(spec) + &mark;
     let mut params = params(
-        (&cluster.namespace, &name),
+        (&spec.namespace, &name),
         Vec::new(),
-        cluster.tls.ca_lifetime,
+        spec.tls.ca_lifetime,
         now,
     )?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -56,16 +56,16 @@ pub(super) fn ca(cluster: &Cluster, now: Timestamp) -> Result<Credential, MintEr
     Ok(credential(&key, &params.self_signed(&key)?))
 }
 
-fn ca_prefix(cluster: &Cluster) -> String {
-    format!("{} CA ", cluster.name)
+fn ca_prefix(spec: &ValidSpec) -> String {
+    format!("{} CA ", spec.name)
 }
 
 /// The seconds by which a certificate's validity begins before it was made, if the operator has
 /// made it.
-pub(super) fn backdating(cluster: &Cluster, leaf: &Certificate) -> i64 {
+pub(super) fn backdating(spec: &ValidSpec, leaf: &Certificate) -> i64 {
     let issuer = leaf.issuer_text();
     let mark = issuer
-        .rsplit_once(&ca_prefix(cluster))
+        .rsplit_once(&ca_prefix(spec))
         .map(|(_, mark)| hex::decode(mark));
     match mark.is_some_and(|mark| mark.is_ok_and(|it| it.len() == MARK_BYTES)) {
         true => CLOCKS_DIFFER_S,
@@ -76,17 +76,14 @@ pub(super) fn backdating(cluster: &Cluster, leaf: &Certificate) -> i64 {
 /// Makes a certificate, which ends with its CA at the latest. Only one with host `names` is good
 /// for a server.
 pub(super) fn leaf(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     ca: &Credential,
     subject: Subject<'_>,
     names: &[String],
     now: Timestamp,
 ) -> Result<Credential, MintError> {
     let left = u64::try_from(ca.certificate.not_after - now.as_second()).unwrap_or(0);
-    let lifetime = cluster
-        .tls
-        .certificate_lifetime
-        .min(Duration::from_secs(left));
+    let lifetime = spec.tls.certificate_lifetime.min(Duration::from_secs(left));
     let mut params = params(subject, names.to_vec(), lifetime, now)?;
     params.is_ca = IsCa::ExplicitNoCa;
     params.use_authority_key_identifier_extension = true;
@@ -104,15 +101,15 @@ pub(super) fn leaf(
 }
 
 /// Makes the key of a site, with a certificate that it signs itself. Nobody looks at its dates.
-pub(super) fn site(cluster: &Cluster, name: &str, now: Timestamp) -> Result<Credential, MintError> {
+pub(super) fn site(spec: &ValidSpec, name: &str, now: Timestamp) -> Result<Credential, MintError> {
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
-    let params = params((&cluster.namespace, name), Vec::new(), CENTURY, now)?;
+    let params = params((&spec.namespace, name), Vec::new(), CENTURY, now)?;
     Ok(credential(&key, &params.self_signed(&key)?))
 }
 
 /// The common name in a holder's certificate. The organization beside it is the namespace.
-pub fn common_name(cluster: &Cluster, holder: Holder) -> String {
-    format!("{}-{holder}", cluster.name)
+pub fn common_name(spec: &ValidSpec, holder: Holder) -> String {
+    format!("{}-{holder}", spec.name)
 }
 
 /// A PKCS12 store with a key and its chain.

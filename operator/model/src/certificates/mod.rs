@@ -9,7 +9,7 @@ mod member_services;
 mod mint;
 mod pem;
 mod review;
-mod room;
+mod secret_size;
 mod secrets;
 mod sites;
 mod tenant;
@@ -26,7 +26,7 @@ use crate::crd::tls::IssuerRef;
 use crate::observed::certificates::{CertStep, Holder, Source};
 use crate::password::new_password;
 use crate::stage::{Clients, TlsStage};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 use pem::Credential;
 use secrets::{CaSecret, ClientSecret, MembersSecret};
@@ -89,12 +89,12 @@ impl Store {
     /// that is interrupted between two of them is continued by the next one.
     pub fn after(
         &self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         step: &CertStep,
         now: Timestamp,
     ) -> Result<Vec<(CertSecret, Files)>, MintError> {
         let mut next = self.clone();
-        next.change(cluster, step, now)?;
+        next.change(spec, step, now)?;
         next.members.is_damaged = false;
         let mut changed = Vec::new();
         if next.ca != self.ca {
@@ -103,7 +103,7 @@ impl Store {
         if next.members != self.members {
             changed.push((CertSecret::Members, next.members.files()));
         }
-        if cluster.tls.is_used_by_clients() && next.client.leaf.is_some() {
+        if spec.tls.is_used_by_clients() && next.client.leaf.is_some() {
             next.client.follow(&next.members.trust, now.as_second());
             if next.client.password.is_empty() {
                 next.client.password = new_password()?;
@@ -149,7 +149,7 @@ impl Store {
 
     fn change(
         &mut self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         step: &CertStep,
         now: Timestamp,
     ) -> Result<(), MintError> {
@@ -159,17 +159,17 @@ impl Store {
                 let own = self.ca.all.iter().map(|it| &it.certificate);
                 let missing = own.filter(|ca| !self.members.trust.contains(ca));
                 let missing: Vec<String> = missing.map(|it| it.fingerprint.clone()).collect();
-                self.trust(cluster, &missing)?;
-                let ca = mint::ca(cluster, now)?;
+                self.trust(spec, &missing)?;
+                let ca = mint::ca(spec, now)?;
                 self.members.trust.push(ca.certificate.clone());
                 self.ca.all.push(ca);
                 self.ca.lacks_newest = false;
-                self.ca.renewed_at.clone_from(&cluster.tls.ca_renewed_at);
+                self.ca.renewed_at.clone_from(&spec.tls.ca_renewed_at);
             }
-            CertStep::Trust(cas) => self.trust(cluster, cas)?,
+            CertStep::Trust(cas) => self.trust(spec, cas)?,
             CertStep::Issue(orders) => {
                 for (holder, source) in orders {
-                    self.issue(cluster, *holder, source, now)?;
+                    self.issue(spec, *holder, source, now)?;
                 }
             }
             CertStep::Distrust(cas) => {
@@ -181,13 +181,13 @@ impl Store {
                     .retain(|it| !cas.contains(&it.fingerprint));
             }
             CertStep::Forget(holders) => self.members.leaves.retain(|it, _| !holders.contains(it)),
-            CertStep::Admit { .. } => self.ca.sites.admit(cluster, now)?,
+            CertStep::Admit { .. } => self.ca.sites.admit(spec, now)?,
             CertStep::Request(_) | CertStep::Cancel(_) => {}
         }
         Ok(())
     }
 
-    fn trust(&mut self, cluster: &Cluster, cas: &[String]) -> Result<(), MintError> {
+    fn trust(&mut self, spec: &ValidSpec, cas: &[String]) -> Result<(), MintError> {
         let own = self.ca.all.iter().map(|it| &it.certificate);
         let offered = self.offers.values().flat_map(|it| &it.trust);
         let known: Vec<&Certificate> = own.chain(offered).collect();
@@ -195,7 +195,7 @@ impl Store {
         // behind. Without a certificate of the operator, clients have had no TLS, and their Secret
         // may be the older one.
         let client = &self.client;
-        let is_in_use = cluster.tls.is_used_by_clients() && self.leaf(Holder::Operator).is_some();
+        let is_in_use = spec.tls.is_used_by_clients() && self.leaf(Holder::Operator).is_some();
         let is_known = |leaf: &Credential| known.iter().any(|ca| leaf.is_from(ca));
         if is_in_use && client.is_whole && client.leaf.as_ref().is_some_and(is_known) {
             let is_current = |ca: &Certificate| known.contains(&ca) || client.trust.contains(ca);
@@ -211,7 +211,7 @@ impl Store {
 
     fn issue(
         &mut self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         holder: Holder,
         source: &Source,
         now: Timestamp,
@@ -223,8 +223,8 @@ impl Store {
                     .all
                     .iter()
                     .find(|it| it.certificate.fingerprint == *ca);
-                let (ca, name) = (ca.ok_or(MintError::Outdated)?, common_name(cluster, holder));
-                mint::leaf(cluster, ca, (&cluster.namespace, &name), names, now)?
+                let (ca, name) = (ca.ok_or(MintError::Outdated)?, common_name(spec, holder));
+                mint::leaf(spec, ca, (&spec.namespace, &name), names, now)?
             }
             Source::CertManager => self
                 .offers
@@ -233,7 +233,7 @@ impl Store {
                 .leaf
                 .clone(),
         };
-        let renewed_at = cluster.tls.certificates_renewed_at.clone();
+        let renewed_at = spec.tls.certificates_renewed_at.clone();
         if holder != Holder::Client {
             self.members.leaves.insert(holder, leaf);
             self.members.renewed_at = renewed_at;
@@ -269,11 +269,11 @@ impl fmt::Debug for Store {
 
 impl Request {
     /// The request that a manifest makes for these names; `None` if it names no issuer.
-    pub fn of(cluster: &Cluster, names: &[String]) -> Option<Self> {
+    pub fn of(spec: &ValidSpec, names: &[String]) -> Option<Self> {
         Some(Self {
-            issuer: cluster.tls.issuer.clone()?,
+            issuer: spec.tls.issuer.clone()?,
             names: names.to_vec(),
-            lifetime_s: cluster.tls.certificate_lifetime.as_secs(),
+            lifetime_s: spec.tls.certificate_lifetime.as_secs(),
         })
     }
 }

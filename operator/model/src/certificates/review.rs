@@ -20,14 +20,14 @@ use k8s_openapi::jiff::Timestamp;
 use super::member_services::MemberServices;
 use super::mint::backdating;
 use super::pem::{Certificate, Credential};
-use super::{Offer, Request, Store, room};
+use super::{Offer, Request, Store, secret_size};
 use crate::membership::{Address, Role, ServerId};
 use crate::observed::certificates::{
     Awaited, CertStep, Certificates, Holder, Loaded, Phase, Source,
 };
 use crate::observed::{Member, Observed};
 use crate::stage::Clients;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The certificates that each member has reported, for each kind of connections that has TLS.
 pub type Reports = BTreeMap<ServerId, Vec<Loaded>>;
@@ -35,7 +35,7 @@ pub type Reports = BTreeMap<ServerId, Vec<Loaded>>;
 /// Compares the store with what is needed. `services` are further host names for all members, in
 /// which `{id}` stands for the id.
 pub fn review(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     store: &Store,
     observed: &Observed,
     reports: &Reports,
@@ -45,28 +45,28 @@ pub fn review(
     let members = observed.members.iter();
     let users = members.filter(|(id, it)| must_confirm(it, observed.votes(**id)));
     let report = |id: &ServerId| reports.get(id).map_or(&[][..], Vec::as_slice);
-    let holders = holders(cluster, store, observed, services);
+    let holders = holders(spec, store, observed, services);
     let mut cx = Review {
-        cluster,
+        spec,
         store,
         hosts: holders
             .values()
             .filter_map(|it| it.first().cloned())
             .collect(),
         holders,
-        member_services: MemberServices::of(cluster, observed),
+        member_services: MemberServices::of(spec, observed),
         users: users.map(|(id, _)| (*id, report(id))).collect(),
         sites_are_current: true,
         now: now.as_second(),
     };
-    if !cluster.tls.is_used() {
+    if !spec.tls.is_used() {
         return Certificates {
             chore: cx.cancel(),
             uses_cert_manager: !store.requests.is_empty(),
             ..Certificates::default()
         };
     }
-    let sites = store.admissions(cluster, observed, &cx.wanted_cas());
+    let sites = store.admissions(spec, observed, &cx.wanted_cas());
     cx.sites_are_current = sites.iter().all(|site| {
         // One that has never called has nothing to lose.
         let had = observed
@@ -101,12 +101,12 @@ pub fn review(
             .and_then(time),
         trusted: fingerprints(&store.members.trust),
         sites,
-        uses_cert_manager: cluster.tls.issuer.is_some() || !store.requests.is_empty(),
+        uses_cert_manager: spec.tls.issuer.is_some() || !store.requests.is_empty(),
     }
 }
 
 struct Review<'a> {
-    cluster: &'a Cluster,
+    spec: &'a ValidSpec,
     store: &'a Store,
     /// The holders that need a certificate, with its host names.
     holders: BTreeMap<Holder, Vec<String>>,
@@ -125,11 +125,11 @@ struct Review<'a> {
 
 impl Review<'_> {
     fn admit(&self) -> Option<CertStep> {
-        self.store.ca.sites.chore(self.cluster)
+        self.store.ca.sites.chore(self.spec)
     }
 
     fn make_ca(&self) -> Option<CertStep> {
-        let (tls, secret) = (&self.cluster.tls, &self.store.ca);
+        let (tls, secret) = (&self.spec.tls, &self.store.ca);
         let is_due = secret
             .all
             .last()
@@ -162,7 +162,7 @@ impl Review<'_> {
         let order = |holder: &Holder| Some((*holder, self.source(*holder)?));
         let mut orders = self.holders.keys().filter_map(order).collect();
         let observes = |id| self.member_services.observes(id);
-        let left_out = room::leave_out(self.store, &mut orders, observes);
+        let left_out = secret_size::leave_out(self.store, &mut orders, observes);
         (orders, left_out)
     }
 
@@ -185,7 +185,7 @@ impl Review<'_> {
         let holders = self.holders.keys();
         let mut new: BTreeMap<_, _> = holders.map(|it| (*it, self.names(*it))).collect();
         new.retain(|holder, names| {
-            Request::of(self.cluster, names)
+            Request::of(self.spec, names)
                 .is_some_and(|it| self.store.requests.get(holder) != Some(&it))
         });
         (!new.is_empty()).then_some(CertStep::Request(new))
@@ -193,7 +193,7 @@ impl Review<'_> {
 
     fn cancel(&self) -> Option<CertStep> {
         let is_wanted =
-            |it: &Holder| self.cluster.tls.issuer.is_some() && self.holders.contains_key(it);
+            |it: &Holder| self.spec.tls.issuer.is_some() && self.holders.contains_key(it);
         let requests = self.store.requests.keys().copied();
         let unwanted: Vec<Holder> = requests.filter(|it| !is_wanted(it)).collect();
         (!unwanted.is_empty()).then_some(CertStep::Cancel(unwanted))
@@ -208,7 +208,7 @@ impl Review<'_> {
             names: self.names(holder),
         };
         // The certificate that the manifest asks for, and true if nobody can be surprised by it.
-        let wanted = match &self.cluster.tls.issuer {
+        let wanted = match &self.spec.tls.issuer {
             None => self.store.ca.all.last().and_then(|ca| {
                 let stays = leaf.is_some_and(|it| it.is_from(&ca.certificate));
                 (is_due || !stays).then(|| (own(ca), stays || self.is_known(&ca.certificate)))
@@ -229,7 +229,7 @@ impl Review<'_> {
         // period.
         if holder == Holder::Client
             && leaf.is_none()
-            && self.cluster.tls.stage.clients == Clients::Plain
+            && self.spec.tls.stage.clients == Clients::Plain
         {
             return wanted.map(|(source, _)| source);
         }
@@ -247,7 +247,7 @@ impl Review<'_> {
     /// long as what is left of `leaf`, or a whole lifetime.
     fn ca_in_use(&self, leaf: Option<&Credential>) -> Option<&Credential> {
         let example = leaf.or_else(|| self.leaves().find(|it| self.is_trusted(it)));
-        let lifetime = seconds(self.cluster.tls.certificate_lifetime);
+        let lifetime = seconds(self.spec.tls.certificate_lifetime);
         let needed = leaf.map_or(1, |it| lifetime.min(2 * self.left(it)));
         let mut own = self.store.ca.all.iter();
         own.find(|ca| {
@@ -256,7 +256,7 @@ impl Review<'_> {
     }
 
     fn needs_renewal(&self, holder: Holder, leaf: &Credential) -> bool {
-        let tls = &self.cluster.tls;
+        let tls = &self.spec.tls;
         let done = match holder {
             Holder::Client => &self.store.client.renewed_at,
             Holder::Member(_) | Holder::Operator => &self.store.members.renewed_at,
@@ -267,21 +267,13 @@ impl Review<'_> {
         // period would be wrong, too.
         let is_early = leaf.certificate.not_before > self.now;
         // cert-manager renews by itself when it is asked for other names.
-        let has_wrong_names = tls.issuer.is_none() && self.has_wrong_names(holder, leaf);
-        is_asked || is_early || has_wrong_names || self.is_due(leaf, tls.certificate_lifetime)
+        let lacks_name = tls.issuer.is_none() && self.lacks_name(holder, leaf);
+        is_asked || is_early || lacks_name || self.is_due(leaf, tls.certificate_lifetime)
     }
 
-    /// True if it lacks a name, or if it is an observer's and has far too many. Release 0.4.0 names
-    /// every member in each certificate, and seventy of those leave the Secret no room for another.
-    fn has_wrong_names(&self, holder: Holder, leaf: &Credential) -> bool {
-        let (wanted, named) = (
-            self.names(holder),
-            BTreeSet::from_iter(&leaf.certificate.names),
-        );
-        let is_observer = holder
-            .id()
-            .is_some_and(|id| self.member_services.observes(id));
-        wanted.iter().any(|it| !named.contains(it)) || is_observer && named.len() > 2 * wanted.len()
+    fn lacks_name(&self, holder: Holder, leaf: &Credential) -> bool {
+        let named = BTreeSet::from_iter(&leaf.certificate.names);
+        self.names(holder).iter().any(|name| !named.contains(name))
     }
 
     /// The names for a holder's next certificate.
@@ -348,10 +340,10 @@ impl Review<'_> {
                 self.store.unanswered.contains(it) || !self.offer(*it).is_some_and(is_fresh)
             })
             .collect();
-        if self.cluster.tls.issuer.is_some() && !late.is_empty() {
+        if self.spec.tls.issuer.is_some() && !late.is_empty() {
             return Some(Awaited::CertManager(late));
         }
-        let left_out = self.cluster.tls.issuer.as_ref().map(|_| self.orders().1);
+        let left_out = self.spec.tls.issuer.as_ref().map(|_| self.orders().1);
         if let Some(ids) = left_out.filter(|it| !it.is_empty()) {
             return Some(Awaited::Room(ids));
         }
@@ -365,7 +357,7 @@ impl Review<'_> {
     /// The end of the time that clients get in a phase; `None` if it is over, or if no client can
     /// be using TLS.
     fn grace_ends(&self, phase: Phase) -> Option<i64> {
-        let (tls, client) = (&self.cluster.tls, &self.store.client);
+        let (tls, client) = (&self.spec.tls, &self.store.client);
         let since = match phase {
             Phase::TrustingBoth => client.trusted_at,
             Phase::ReplacingCertificates => client.moved_at,
@@ -380,7 +372,7 @@ impl Review<'_> {
     /// True if clients may be using TLS, or are about to and may have loaded a certificate of an
     /// old CA.
     fn has_clients(&self) -> bool {
-        let (tls, client) = (&self.cluster.tls, &self.store.client);
+        let (tls, client) = (&self.spec.tls, &self.store.client);
         let is_old = |leaf: &Credential| self.old_cas().any(|ca| leaf.is_from(ca));
         let has_old = client.leaf.as_ref().is_some_and(is_old);
         let had_old = client.moved_at > client.trusted_at;
@@ -411,7 +403,7 @@ impl Review<'_> {
 
     /// The CAs that certificates are to come from. Empty until cert-manager has issued one.
     fn wanted_cas(&self) -> Vec<&Certificate> {
-        if self.cluster.tls.issuer.is_none() {
+        if self.spec.tls.issuer.is_none() {
             return Vec::from_iter(self.store.ca.all.last().map(|it| &it.certificate));
         }
         let offers = self.holders.keys().filter_map(|it| self.offer(*it));
@@ -460,8 +452,8 @@ impl Review<'_> {
 
     /// An issuer may grant less than the manifest asks for.
     fn lifetime_of(&self, leaf: &Credential) -> i64 {
-        let granted = span(leaf) - backdating(self.cluster, &leaf.certificate);
-        granted.min(seconds(self.cluster.tls.certificate_lifetime))
+        let granted = span(leaf) - backdating(self.spec, &leaf.certificate);
+        granted.min(seconds(self.spec.tls.certificate_lifetime))
     }
 }
 
@@ -478,13 +470,13 @@ fn must_confirm(member: &Member, votes: bool) -> bool {
 
 /// The holders that need a certificate. A member's names begin with its own host. Clients get none.
 fn holders(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     store: &Store,
     observed: &Observed,
     services: &[String],
 ) -> BTreeMap<Holder, Vec<String>> {
     let mut holders = BTreeMap::new();
-    let needs_one = |it: &Member| cluster.tls.is_used() && (!it.retired || it.may_run());
+    let needs_one = |it: &Member| spec.tls.is_used() && (!it.retired || it.may_run());
     for (id, member) in observed.members.iter().filter(|(_, it)| needs_one(it)) {
         let (holder, own) = (Holder::Member(*id), &member.address);
         // If the cluster's domain has changed, the others know it by its old name until the
@@ -508,11 +500,11 @@ fn holders(
         let names = std::iter::once(&own.host).chain(known.into_iter().filter(is_alias));
         let services = services
             .iter()
-            .chain(&cluster.outside.names)
+            .chain(&spec.outside.names)
             .map(|it| it.replace(zoo::network::ID, &id.to_string()));
         holders.insert(holder, names.cloned().chain(services).collect());
     }
-    if cluster.tls.is_used_by_clients() {
+    if spec.tls.is_used_by_clients() {
         holders.extend([Holder::Operator, Holder::Client].map(|it| (it, Vec::new())));
     }
     holders

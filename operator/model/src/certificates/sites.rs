@@ -15,10 +15,10 @@ use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::sites::{Home, SiteSpec, ids_text};
 use crate::observed::Observed;
 use crate::observed::certificates::CertStep;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::hash_of;
 use crate::wanted::render::SESSION_SECRET;
 use crate::wanted::sites::SHARED_KEYS;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The keys of the sites. Home keeps them with those of its CAs, so that a deleted Secret comes
 /// back as it was.
@@ -57,21 +57,21 @@ impl SiteKeys {
     }
 
     /// The step that brings the keys in line with the manifest.
-    pub(super) fn chore(&self, cluster: &Cluster) -> Option<CertStep> {
-        let lacking = cluster.sites.iter().filter(|it| self.of(it).is_none());
+    pub(super) fn chore(&self, spec: &ValidSpec) -> Option<CertStep> {
+        let lacking = spec.sites.iter().filter(|it| self.of(it).is_none());
         let new = Vec::from_iter(lacking.map(|it| it.name.clone()));
-        let is_gone = |name: &&String| cluster.sites.iter().all(|it| it.name != **name);
+        let is_gone = |name: &&String| spec.sites.iter().all(|it| it.name != **name);
         let gone = Vec::from_iter(self.0.keys().filter(is_gone).cloned());
         (!new.is_empty() || !gone.is_empty()).then_some(CertStep::Admit { new, gone })
     }
 
-    pub(super) fn admit(&mut self, cluster: &Cluster, now: Timestamp) -> Result<(), MintError> {
+    pub(super) fn admit(&mut self, spec: &ValidSpec, now: Timestamp) -> Result<(), MintError> {
         let mut keys = BTreeMap::new();
-        for site in &cluster.sites {
+        for site in &spec.sites {
             let key = match self.of(site) {
                 Some(key) => key.clone(),
                 None => SiteKey {
-                    credential: mint::site(cluster, &site.secret_name(&cluster.name), now)?,
+                    credential: mint::site(spec, &site.secret_name(&spec.name), now)?,
                     renewed_at: site.key_renewed_at.clone(),
                 },
             };
@@ -94,7 +94,7 @@ impl Store {
     /// from.
     pub(super) fn admissions(
         &self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         observed: &Observed,
         wanted: &[&Certificate],
     ) -> Vec<Admission> {
@@ -105,14 +105,14 @@ impl Store {
         let needed = Vec::from_iter(needed.map(|it| &it.fingerprint));
         let admission = |site: &SiteSpec| {
             let fingerprint = &self.ca.sites.of(site)?.credential.certificate.fingerprint;
-            let ids = cluster.site_ids.get(&site.name)?;
+            let ids = spec.site_ids.get(&site.name)?;
             let address = observed.sites.address_of_edition(site);
             let content = (
                 fingerprint,
                 ids,
                 address,
                 &needed,
-                cluster.settings_for_sites(),
+                spec.settings_for_sites(),
             );
             Some(Admission {
                 name: site.name.clone(),
@@ -122,14 +122,14 @@ impl Store {
             })
         };
         let with_former = |site: Admission| {
-            let former = cluster.former_ids_of(&site.name).cloned();
+            let former = spec.former_ids_of(&site.name).cloned();
             let all = [site.ids.clone()].into_iter().chain(former);
             Vec::from_iter(all.map(|ids| Admission {
                 ids,
                 ..site.clone()
             }))
         };
-        let current = cluster.sites.iter().filter_map(admission);
+        let current = spec.sites.iter().filter_map(admission);
         current.flat_map(with_former).collect()
     }
 
@@ -137,7 +137,7 @@ impl Store {
     /// a key, a CA and an address for it.
     pub fn site_files(
         &self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         observed: &Observed,
         site: &SiteSpec,
     ) -> Option<Files> {
@@ -150,7 +150,7 @@ impl Store {
         let is_reviewed = key.certificate.fingerprint == admission.fingerprint
             && trust.len() == reviewed.len()
             && trust.iter().all(|it| reviewed.contains(&it.fingerprint));
-        let settings = cluster.settings_for_sites().into_iter();
+        let settings = spec.settings_for_sites().into_iter();
         let settings = settings.map(|(key, value)| format!("{key}={value}\n"));
         let all = [
             (NAME, site.name.clone().into()),

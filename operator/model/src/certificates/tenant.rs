@@ -9,14 +9,14 @@ use super::secrets::ClientSecret;
 use super::{Files, MintError, Offer, Store, TRUST_FILE, mint};
 use crate::password::new_password;
 use crate::tenant::Tenant;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 impl Store {
     /// The files that a tenant should have in place of those it `has`. `None` while there is no
     /// certificate for it. An `offer` is that of cert-manager.
     pub fn tenant_files(
         &self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         tenant: &Tenant,
         has: &Files,
         offer: Option<&Offer>,
@@ -46,7 +46,7 @@ impl Store {
         {
             if next.leaf.is_none() || next.renewed_at != edition {
                 let subject = (tenant.namespace(), tenant.name());
-                next.leaf = Some(mint::leaf(cluster, ca, subject, &[], now)?);
+                next.leaf = Some(mint::leaf(spec, ca, subject, &[], now)?);
                 next.renewed_at = edition;
             }
         } else if let Some(offer) =

@@ -22,7 +22,7 @@ pub struct UpdatePolicy {
     /// How many observers a rollout restarts, and drains evict, at a time: 1 to 50, or a percentage
     /// such as `10%`, which is rounded up. By default 25%. Observers that cannot start do not
     /// count. Voters always go one by one.
-    // No default in the schema: it would be stored, and release 0.5.0 reads only a number here.
+    // No default in the schema: it would be stored, and so outlast a change of the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "super::schema::share")]
     pub max_observers_at_once: Option<IntOrString>,
@@ -30,9 +30,7 @@ pub struct UpdatePolicy {
     /// How long the first pod with a new image or new settings must stay ready before the next
     /// member gets them. A restarted container stops the rollout for ten times as long. 0 turns
     /// both off. It has no effect with `local`.
-    // The first release refuses a folder of `local` whose manifest has an unknown field, so a
-    // written default would bar the way back.
-    #[serde(default = "min_ready_seconds", skip_serializing_if = "is_usual_wait")]
+    #[serde(default = "min_ready_seconds")]
     #[schemars(extend("default" = min_ready_seconds()))]
     #[schemars(with = "i32", range(min = 0, max = 3600))]
     pub min_ready_seconds: u32,
@@ -91,10 +89,6 @@ impl Default for RepairSpec {
 
 pub(crate) fn min_ready_seconds() -> u32 {
     30
-}
-
-fn is_usual_wait(seconds: &u32) -> bool {
-    *seconds == min_ready_seconds()
 }
 
 fn yes() -> bool {

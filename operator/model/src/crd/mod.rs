@@ -56,8 +56,8 @@ pub fn crd_yaml() -> String {
 }
 
 /// Serves the schema under a second name. Equal schemas need no conversion webhook. The first name
-/// stays the stored one, because the API server would refuse the CRD of an earlier release once an
-/// object is stored under another.
+/// stays the stored one, because the API server would refuse the CRD of 0.6.0, at a rollback, once
+/// an object is stored under another.
 fn yaml_with_beta(mut crd: CustomResourceDefinition) -> String {
     let mut beta = crd.spec.versions[0].clone();
     beta.name = "v1beta1".into();

@@ -53,8 +53,8 @@ pub struct RecoveryStatus {
     /// The chosen copy. Not set for `spec.restore`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<RecoverFrom>,
-    /// True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release
-    /// 0.2.0 begins such a restore.
+    /// True if the ensemble's own backup is restored in place of `spec.restore.url`. Only a status
+    /// of format 3 says so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub prefers_own_backup: bool,
     /// The newest history of that backup at the beginning.

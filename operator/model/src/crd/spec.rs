@@ -161,7 +161,6 @@ pub struct ZooKeeperEnsembleSpec {
     pub restarted_at: Option<String>,
 
     /// Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect.
-    /// A leader before 0.3.0 is restarted for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub move_leader_of_epoch: Option<i64>,
 

@@ -65,7 +65,7 @@ impl Observed {
     }
 
     /// True if an id is among the first that observers were given. New members take the lowest free
-    /// ids, so these are also in the long lists that release 0.5.0 has handed out.
+    /// ids, so these are the ones that clients most likely still know.
     fn is_lasting(&self, id: ServerId) -> bool {
         let all = self.services.roles.iter();
         let observers = all.filter(|(_, role)| **role == Role::Observer);

@@ -12,10 +12,10 @@
 //! | [`Member::is_idle`] | has served nobody for a while | if it restarts out of turn |
 //! | [`Member::is_cut_off`] | is silent, as is its node | if it may serve though it seems idle |
 
-mod absence;
 mod addresses;
 pub mod backup;
 pub mod certificates;
+mod excuses;
 mod members;
 mod pod;
 pub mod recovery;
@@ -37,9 +37,8 @@ use self::standby::{Follow, Position};
 
 pub(crate) use self::addresses::HOSTS_MAX;
 pub use self::members::MemberMap;
-pub use self::pod::{Canary, PodFacts, Resize, Services, Withdrawal};
+pub use self::pod::{Canary, PodFacts, Resize, Services};
 pub use self::trouble::{Disruption, Outgoing, Trouble, TroubleKind, Unrecoverable};
-pub use self::{standby as follow, take_over as seats};
 
 /// The observations of one pass over an ensemble.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -171,8 +170,8 @@ pub struct Member {
     pub is_being_deleted: bool,
     /// Facts about its pod.
     pub pod: PodFacts,
-    /// True if it is an observer that nothing waits for, see [`Observed::is_absent`].
-    pub is_absent: bool,
+    /// True if it is an observer that nothing waits for, see [`Observed::is_excused`].
+    pub is_excused: bool,
     /// Why it does not run.
     pub trouble: Option<Trouble>,
     /// The cause and remedies of that trouble. [`Self::set_trouble`] sets both.
@@ -252,10 +251,10 @@ pub struct Answer {
     pub home: Option<zoo::site::HomeContact>,
     /// The members of sites that it has heard.
     pub visits: Vec<zoo::site::Visit>,
-    /// True if it would stop without leaving the Services first, as releases before 0.3.0 do.
-    pub stops_at_once: bool,
-    /// True if it cannot hand over on request: it is Apache's, or of a release before 0.3.0.
-    pub cannot_move_leader: bool,
+    /// True if it is Apache's server, which cannot hand over on request.
+    pub is_apache: bool,
+    /// True if it is our server, of a release before [`zoo::FLOOR`].
+    pub is_below_floor: bool,
     /// True if it was told to stop. Its pod need not show that, as when the kubelet evicts it.
     pub is_shutting_down: bool,
 }
@@ -263,7 +262,7 @@ pub struct Answer {
 /// The load of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// Its clients. A release before 0.3.0 counts all connections, also the operator's.
+    /// Its clients. Apache's server counts all connections, also the operator's.
     pub connections: u64,
     /// Nodes in its tree.
     pub znodes: u64,
@@ -437,9 +436,9 @@ impl Observed {
         })
     }
 
-    /// True if all members of the membership are ready, apart from absent observers.
+    /// True if all members of the membership are ready, apart from excused observers.
     pub fn is_whole(&self) -> bool {
-        let is_fine = |id: &ServerId| self.ready(*id) || self.is_absent(*id);
+        let is_fine = |id: &ServerId| self.ready(*id) || self.is_excused(*id);
         self.in_force()
             .is_some_and(|it| it.servers.keys().all(is_fine))
     }
@@ -499,7 +498,7 @@ impl Member {
             replaced: false,
             is_being_deleted: false,
             pod: PodFacts::default(),
-            is_absent: false,
+            is_excused: false,
             trouble: None,
             advice: None,
             held: None,
@@ -588,6 +587,19 @@ impl Member {
     /// True if its pod is ready though it acknowledges nothing, because its disk is full or hangs.
     pub fn is_ready_but_blocked(&self) -> bool {
         self.pod.ready == Some(true) && self.is_blocked()
+    }
+
+    /// True if it is a voter that nothing threatens: no trouble, no loss, and no replacement.
+    pub(crate) fn is_lasting_voter(&self) -> bool {
+        self.role == Role::Voter
+            && self.trouble.is_none()
+            && self.keeps_data()
+            && !self.is_outgoing()
+    }
+
+    /// True if it says that it serves, but its pod is not ready.
+    pub(crate) fn serves_unready(&self) -> bool {
+        self.serves() && self.pod.ready == Some(false)
     }
 
     /// True if it says that it serves.

@@ -31,11 +31,8 @@ pub struct PodFacts {
     /// True if it was deleted so recently that it may still shut down normally. Later it may be
     /// stuck, for example on its volume.
     pub is_just_deleted: bool,
-    /// True if its server has started so recently that DNS caches may still have the address of its
-    /// last pod.
-    pub has_new_address: bool,
-    /// How far the operator has taken it out of the Services.
-    pub withdrawal: Withdrawal,
+    /// True if the operator has taken it out of the Services, because it cannot leave by itself.
+    pub is_withdrawn: bool,
     /// The state of a change of its CPU and memory.
     pub resize: Resize,
     /// True if a possible resize would neither lower nor add a limit, so it cannot hurt the server.
@@ -58,18 +55,6 @@ pub enum Canary {
     Open,
     /// This container has been restarted lately.
     Failed(String),
-}
-
-/// How far a pod was taken out of the Services, because its server cannot leave them by itself.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Withdrawal {
-    /// Services send clients to it while it is ready.
-    #[default]
-    None,
-    /// Some nodes may still send clients to it.
-    Begun,
-    /// It gets no more clients.
-    Done,
 }
 
 /// The state of a change of a pod's CPU and memory in place.
@@ -98,6 +83,6 @@ pub struct Services {
     pub observers_address: Option<String>,
     /// An object that clients need and that is not there, by kind and name.
     pub missing: Option<String>,
-    /// True while they are to select only the pods that are marked as staying, see [`Withdrawal`].
+    /// True while they are to select only the pods that are marked as staying.
     pub are_selective: bool,
 }

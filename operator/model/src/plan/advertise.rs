@@ -9,13 +9,13 @@ use super::take_over::names::advertised;
 use super::{Step, Verdict};
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::{HOSTS_MAX, Observed};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The lines that a step adds to the membership or changes in it. `address_of` tells where a server
 /// is.
 pub fn written_by(
     step: &Step,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     address_of: impl Fn(ServerId) -> Address,
 ) -> Vec<(ServerId, Server)> {
@@ -28,7 +28,7 @@ pub fn written_by(
     let renewed = |(&id, &Server { role, .. }): (&ServerId, &Server)| {
         let member = observed.members.get(&id).map(|it| it.address.clone());
         let own = member.unwrap_or_else(|| address_of(id));
-        let address = to_list(cluster, observed, id, own);
+        let address = to_list(spec, observed, id, own);
         (id, Server { role, address })
     };
     match step {
@@ -43,13 +43,13 @@ pub fn written_by(
 
 /// Rewrites the lines once all members are healthy or absent, and have loaded the certificates with
 /// their names. Nothing waits for that.
-pub(super) fn rule(cluster: &Cluster, observed: &Observed, committed: &Membership) -> Verdict {
+pub(super) fn rule(spec: &ValidSpec, observed: &Observed, committed: &Membership) -> Verdict {
     let own = |id: &ServerId| observed.members.get(id).map(|it| &it.address);
     let differs = |(id, server): (&ServerId, &Server)| {
-        own(id).is_some_and(|own| to_list(cluster, observed, *id, own.clone()) != server.address)
+        own(id).is_some_and(|own| to_list(spec, observed, *id, own.clone()) != server.address)
     };
     let is_in_place = |(id, server): (&ServerId, &Server)| {
-        (observed.healthy(*id) || observed.is_absent(*id))
+        (observed.healthy(*id) || observed.is_excused(*id))
             && own(id).is_some_and(|own| own.host == server.address.host)
     };
     let Membership { servers, version } = committed;
@@ -64,15 +64,14 @@ pub(super) fn rule(cluster: &Cluster, observed: &Observed, committed: &Membershi
 }
 
 /// An address as the membership should have it.
-fn to_list(cluster: &Cluster, observed: &Observed, id: ServerId, mut address: Address) -> Address {
+fn to_list(spec: &ValidSpec, observed: &Observed, id: ServerId, mut address: Address) -> Address {
     if let Some(own) = address.client_host.take() {
-        address.client_host = advertised(cluster, observed, id, &own).or(Some(own));
+        address.client_host = advertised(spec, observed, id, &own).or(Some(own));
     }
     let mut servers = observed.committed.iter().flat_map(|it| it.servers.values());
-    let is_asked =
-        cluster.outside.advertise.is_some() || cluster.aliases.iter().any(|it| it.advertise);
+    let is_asked = spec.outside.advertise.is_some() || spec.aliases.iter().any(|it| it.advertise);
     match is_asked || servers.any(|it| it.address.client_port != 0) {
-        true => cluster.outside.listed(for_clients(observed, id, address)),
+        true => spec.outside.listed(for_clients(observed, id, address)),
         false => address.for_clients_like(None),
     }
 }
@@ -92,7 +91,7 @@ fn for_clients(observed: &Observed, id: ServerId, address: Address) -> Address {
     let service = observed
         .observers_service()
         .filter(|_| committed.servers.len() > HOSTS_MAX);
-    let never_served = observed.is_absent(id) && committed.servers[&id].address.client_port == 0;
+    let never_served = observed.is_excused(id) && committed.servers[&id].address.client_port == 0;
     match (service, place) {
         (Some(service), Some(0)) => Address {
             client_host: service.rsplit_once(':').map(|(host, _)| host.to_owned()),

@@ -65,8 +65,6 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
         | Reason::Failed(_)
         | Reason::Starting(_)
         | Reason::Resizing(_)
-        | Reason::NewAddresses(_)
-        | Reason::Withdrawing(_)
         | Reason::Unsafe { .. }
         | Reason::Certificates(Awaited::Members(_))
         | Reason::BackupUnknown(None)

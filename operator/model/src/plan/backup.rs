@@ -9,15 +9,15 @@ use crate::crd::standby::zxid_in;
 use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::observed::backup::Bucket;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The value of [`Observed::backup_sources`].
 pub(crate) fn sources(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     status: &ZooKeeperEnsembleStatus,
     observed: &Observed,
 ) -> Option<Vec<ServerId>> {
-    let url = cluster.backup.as_ref()?.url();
+    let url = spec.backup.as_ref()?.url();
     let is_empty = observed.backup.bucket() == Bucket::Empty;
     let recorded = status
         .backup
@@ -39,12 +39,8 @@ pub(crate) fn sources(
 }
 
 /// The wait, if no voter is known to continue the backup without these.
-pub(super) fn needs(
-    cluster: &Cluster,
-    observed: &Observed,
-    leaving: &[ServerId],
-) -> Option<Reason> {
-    cluster.backup.as_ref().filter(|it| !it.spec.allow_gap)?;
+pub(super) fn needs(spec: &ValidSpec, observed: &Observed, leaving: &[ServerId]) -> Option<Reason> {
+    spec.backup.as_ref().filter(|it| !it.spec.allow_gap)?;
     let sources = observed.backup_sources.as_ref()?;
     let stays = |id: &ServerId| !leaving.contains(id) && observed.keeps_data(*id);
     (!sources.iter().any(stays)).then(|| Reason::Backup(leaving.to_vec()))

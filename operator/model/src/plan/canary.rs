@@ -13,30 +13,30 @@ use super::safety::Unsafe;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Role, ServerId};
 use crate::observed::{Canary, Member, Observed};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
+use crate::wanted::valid_spec::ValidSpec;
 use crate::wanted::working::Working;
 
 /// The roles whose template differs from the last that worked, in more than the request for a
 /// restart.
 pub(crate) fn untried_roles(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     status: &ZooKeeperEnsembleStatus,
     observed: &Observed,
 ) -> Vec<Role> {
     let has_pods = observed.members.values().any(|it| it.pod.name.is_some());
     let has_begun = observed.was_led() || status.working_template.is_some();
-    if !has_pods || !has_begun || cluster.min_ready_seconds == 0 {
+    if !has_pods || !has_begun || spec.min_ready_seconds == 0 {
         return Vec::new();
     }
-    let working = Working::of(Some(status), cluster).map(|it| Cluster {
-        restarted_at: cluster.restarted_at.clone(),
+    let working = Working::of(Some(status), spec).map(|it| ValidSpec {
+        restarted_at: spec.restarted_at.clone(),
         ..it
     });
-    if working.as_ref() == Some(cluster) {
+    if working.as_ref() == Some(spec) {
         return Vec::new();
     }
-    let (working, current) = (working.as_ref().map(desired), desired(cluster));
+    let (working, current) = (working.as_ref().map(desired), desired(spec));
     let differs = |role: &Role| {
         working
             .as_ref()
@@ -106,14 +106,14 @@ fn on_canary<'a>(
         .members
         .iter()
         .map(|(id, it)| (*id, it))
-        .filter(|(id, it)| observed.keeps_data(*id) && !it.is_absent && !is_outdated(desired, it))
+        .filter(|(id, it)| observed.keeps_data(*id) && !it.is_excused && !is_outdated(desired, it))
         .filter(move |(_, it)| observed.untried_roles.contains(&it.role) || is_injected(it))
-}
-
-pub(super) fn is_outdated(desired: &Desired, member: &Member) -> bool {
-    member.template_hash.as_ref() != Some(&desired.template(member.role).hash)
 }
 
 fn has_template_of(desired: &Desired, member: &Member, next: &Member) -> bool {
     member.template_hash.as_ref() == Some(&desired.template(next.role).hash)
+}
+
+pub(super) fn is_outdated(desired: &Desired, member: &Member) -> bool {
+    member.template_hash.as_ref() != Some(&desired.template(member.role).hash)
 }

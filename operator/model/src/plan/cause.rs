@@ -6,11 +6,11 @@
 use std::fmt;
 
 use super::canary::is_outdated;
-use super::{Mode, Plan, Step, leader, room, suspension};
+use super::{Mode, Plan, Step, leader, node_capacity, suspension};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Member, Observed, Outgoing, Unrecoverable};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The cause of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,34 +54,30 @@ pub enum Cause {
 impl Cause {
     /// The cause of a planned step. `None` if it disturbs nobody, and prepares no replacement.
     pub fn of(
-        cluster: &Cluster,
+        spec: &ValidSpec,
         desired: &Desired,
         observed: &Observed,
         step: &Step,
     ) -> Option<Self> {
-        let leaves = |id: &ServerId| of_departure(cluster, observed, *id);
-        let restarts = |id: &ServerId| of_restart(cluster, desired, observed, *id);
+        let leaves = |id: &ServerId| of_departure(spec, observed, *id);
+        let restarts = |id: &ServerId| of_restart(spec, desired, observed, *id);
         match step {
             Step::Restart { id } | Step::Resize { id } => restarts(id),
             Step::RestartObservers { ids } => ids.iter().find_map(restarts),
-            Step::MoveLeader { .. } if leader::is_requested(cluster, observed) => {
+            Step::MoveLeader { .. } if leader::is_requested(spec, observed) => {
                 Some(Self::LeaderRequest)
             }
             Step::MoveLeader { .. } => Some(Self::LeaderZone),
-            Step::Stop { .. } if observed.must_not_lead(cluster.follow.as_ref()) => {
+            Step::Stop { .. } if observed.must_not_lead(spec.follow.as_ref()) => {
                 Some(Self::Edit(vec!["follow".into()]))
             }
-            Step::Stop { .. } if suspension::suspends(cluster, observed) => Some(Self::Suspension),
+            Step::Stop { .. } if suspension::suspends(spec, observed) => Some(Self::Suspension),
             // Of those that leave together, the others only go along with the outgoing one.
-            Step::Stop { ids } | Step::Withdraw { ids } | Step::Remove { ids, .. } => {
+            Step::Stop { ids } | Step::Remove { ids, .. } => {
                 let id = ids.iter().min_by_key(|id| !observed.is_outgoing(**id))?;
-                let is_listed = observed.known().is_some_and(|it| it.role(*id).is_some());
-                let prepares_restart = is_listed && matches!(step, Step::Withdraw { .. });
                 match leaves(id) {
                     // A take-over restarts a member by stopping it.
-                    cause if prepares_restart || cause == Self::TakeOver => {
-                        restarts(id).or(Some(cause))
-                    }
+                    Self::TakeOver => restarts(id).or(Some(Self::TakeOver)),
                     cause => Some(cause),
                 }
             }
@@ -95,7 +91,7 @@ impl Cause {
             } => Some(Self::Replacement(*id, Outgoing::Storage)),
             Step::Replace { .. } => Some(Self::DataLost),
             Step::Retire { ids, .. } => ids.first().map(leaves),
-            Step::Create { role, .. } => of_successor(cluster, observed, *role),
+            Step::Create { role, .. } => of_successor(spec, observed, *role),
             Step::Seat(_) => Some(Self::TakeOver),
             Step::Bootstrap { .. }
             | Step::Enlist { .. }
@@ -204,13 +200,13 @@ impl Plan {
 
 /// `None` if nothing asks for a restart.
 fn of_restart(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     desired: &Desired,
     observed: &Observed,
     id: ServerId,
 ) -> Option<Cause> {
     let member = observed.members.get(&id)?;
-    let is_to_hand_over = observed.leader() == Some(id) && leader::is_requested(cluster, observed);
+    let is_to_hand_over = observed.leader() == Some(id) && leader::is_requested(spec, observed);
     let causes = [
         (
             is_outdated(desired, member),
@@ -242,27 +238,27 @@ fn of_template(desired: &Desired, observed: &Observed, member: &Member) -> Cause
     }
 }
 
-fn of_departure(cluster: &Cluster, observed: &Observed, id: ServerId) -> Cause {
+fn of_departure(spec: &ValidSpec, observed: &Observed, id: ServerId) -> Cause {
     let Some(member) = observed.members.get(&id) else {
         return Cause::NoVolume;
     };
     let is_listed = observed.known().is_some_and(|it| it.role(id).is_some());
-    match (Mode::of(cluster, observed), member.outgoing) {
+    match (Mode::of(spec, observed), member.outgoing) {
         (Mode::Recovering, _) => Cause::Recovery,
         _ if observed.recovery.is_former(id) => Cause::Recovery,
         _ if member.waits_for_wrong_volume => Cause::WrongVolume,
         (Mode::Normal | Mode::Standby, Some(why)) => Cause::Replacement(id, why),
         _ if member.replaced || member.unrecoverable.is_some() => Cause::DataLost,
         _ if member.restored => Cause::RestoredCopy,
-        _ if is_listed && room::gives_way(observed, id) => Cause::RoomForVoter,
+        _ if is_listed && node_capacity::gives_way(observed, id) => Cause::RoomForVoter,
         (Mode::TakingOver(_), _) => Cause::TakeOver,
         (Mode::Normal | Mode::Standby, _) => Cause::Surplus(member.role),
     }
 }
 
 /// A member beyond the manifest's number is a successor.
-fn of_successor(cluster: &Cluster, observed: &Observed, role: Role) -> Option<Cause> {
-    let is_extra = observed.with_role(role).count() >= cluster.role(role).replicas;
+fn of_successor(spec: &ValidSpec, observed: &Observed, role: Role) -> Option<Cause> {
+    let is_extra = observed.with_role(role).count() >= spec.role(role).replicas;
     let mut ids = observed.with_role(role).filter(|_| is_extra);
     ids.find_map(|id| Some(Cause::Replacement(id, observed.members[&id].outgoing?)))
 }

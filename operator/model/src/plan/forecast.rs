@@ -8,68 +8,68 @@ use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles}
 use crate::observed::backup::{Bucket, Shipper, Task};
 use crate::observed::certificates::Certificates;
 use crate::observed::{Answer, Canary, Instance, Member, Observed, Resize, State, epoch};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The steps that follow `first`, at most [`FORECAST_MAX`] of them.
 pub(super) fn forecast(
-    mut cluster: Cluster,
+    mut spec: ValidSpec,
     desired: &Desired,
     mut world: Observed,
     first: Option<&Step>,
 ) -> Vec<Step> {
     let mut desired = desired.clone();
     let current = world.leader_zxid().map(|zxid| epoch(zxid) as i64);
-    let moves = current.is_some() && current == cluster.move_leader_of_epoch;
-    cluster.move_leader_of_epoch = moves.then_some(EPOCH.into());
+    let moves = current.is_some() && current == spec.move_leader_of_epoch;
+    spec.move_leader_of_epoch = moves.then_some(EPOCH.into());
     if let Some(step) = first {
-        take(&mut cluster, &mut desired, &mut world, step);
+        take(&mut spec, &mut desired, &mut world, step);
     }
-    run(cluster, desired, &mut world, FORECAST_MAX)
+    run(spec, desired, &mut world, FORECAST_MAX)
 }
 
 /// Carries out all steps on `world` until nothing is left to do.
-pub fn carry_out(cluster: &Cluster, desired: &Desired, world: &mut Observed) -> Vec<Step> {
+pub fn carry_out(spec: &ValidSpec, desired: &Desired, world: &mut Observed) -> Vec<Step> {
     if world.follow.is_none() {
-        world.set_follow(cluster.follow.as_ref(), None, &[]);
-        world.set_home(cluster);
+        world.set_follow(spec.follow.as_ref(), None, &[]);
+        world.set_home(spec);
     }
-    run(cluster.clone(), desired.clone(), world, STEPS_MAX)
+    run(spec.clone(), desired.clone(), world, STEPS_MAX)
 }
 
-fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: usize) -> Vec<Step> {
-    take_over::settle(&cluster, &desired, world);
-    settle(&cluster, world);
+fn run(mut spec: ValidSpec, mut desired: Desired, world: &mut Observed, max: usize) -> Vec<Step> {
+    take_over::settle(&spec, &desired, world);
+    settle(&spec, world);
     let mut steps = Vec::new();
     while steps.len() < max {
-        let Some(step) = next(&cluster, &desired, world).next else {
+        let Some(step) = next(&spec, &desired, world).next else {
             break;
         };
-        take(&mut cluster, &mut desired, world, &step);
-        take_over::settle(&cluster, &desired, world);
-        settle(&cluster, world);
+        take(&mut spec, &mut desired, world, &step);
+        take_over::settle(&spec, &desired, world);
+        settle(&spec, world);
         steps.push(step);
     }
     steps
 }
 
 /// Takes a step. A new stage of TLS changes the templates, and all other steps change the world.
-fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, step: &Step) {
+fn take(spec: &mut ValidSpec, templates: &mut Desired, world: &mut Observed, step: &Step) {
     if let Step::Shift(stage) = step {
-        cluster.tls.stage = *stage;
-        *templates = desired(cluster);
+        spec.tls.stage = *stage;
+        *templates = desired(spec);
     }
     if let Step::Seat(step) = step {
-        take_over::after(cluster, templates, world, step);
+        take_over::after(spec, templates, world, step);
     }
     if world.leader().is_some_and(|id| step.disturbs(id)) {
-        cluster.move_leader_of_epoch = None;
+        spec.move_leader_of_epoch = None;
     }
     if matches!(step, Step::Recover(_)) {
-        cluster.recover_from = None;
+        spec.recover_from = None;
     }
     let own = |id| world.members.get(&id).map(|it| it.address.clone());
-    let lines = written_by(step, cluster, world, |id| {
+    let lines = written_by(step, spec, world, |id| {
         own(id).unwrap_or(Address::imagined(id))
     });
     if !lines.is_empty() {
@@ -124,7 +124,7 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
         }),
         Step::GrowVolume { id } => change(world, &[*id], |it| it.undersized = false),
         Step::Certify(_) => world.certificates = Certificates::default(),
-        Step::Seat(_) | Step::Shift(_) | Step::Withdraw { .. } => {}
+        Step::Seat(_) | Step::Shift(_) => {}
         Step::PromoteStandby => world.follow = None,
         Step::Recover(record) => {
             let (id, mut alone) = (ServerId(record.member), Membership::default());
@@ -152,7 +152,7 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
 
 /// Lets time pass until every member that can serve does: the running voters elect a leader, the
 /// others follow.
-fn settle(cluster: &Cluster, world: &mut Observed) {
+fn settle(spec: &ValidSpec, world: &mut Observed) {
     let leader = world.leader();
     settle_tasks(world);
     world.members.retain(|_, it| !it.is_being_deleted);
@@ -162,7 +162,7 @@ fn settle(cluster: &Cluster, world: &mut Observed) {
     world.certificates.waits_for = None;
     world.certificates.lacking.clear();
     if world.standby().is_some() {
-        return super::standby::settle(cluster, world);
+        return super::standby::settle(spec, world);
     }
     world.follow = None;
     if world.committed.is_none() {

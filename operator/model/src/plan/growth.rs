@@ -4,25 +4,26 @@
 //! often the fix for what those wait for.
 
 use super::canary::is_outdated;
+use super::standing::Rollout;
 use super::{Step, Verdict, rollout};
 use crate::observed::{Instance, Member, Observed, Resize};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Takes such a step at once. After a failure it keeps its usual, later place for a while, so
 /// that it holds up no repair.
-pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let expansion = match super::grow(cluster, desired, observed) {
+pub(super) fn rule(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let expansion = match super::grow(spec, rollout, observed) {
         Verdict::Do(step) => Some(step),
         Verdict::Pass | Verdict::Wait(_) => None,
     };
-    let mut steps = resize(desired, observed).into_iter().chain(expansion);
+    let mut steps = resize(rollout, observed).into_iter().chain(expansion);
     let step = steps.find(|it| !observed.failed_steps.contains(&it.kind()));
     step.map_or(Verdict::Pass, Verdict::Do)
 }
 
 /// One pod at a time, because only its kubelet can tell that the new size does not fit.
-fn resize(desired: &Desired, observed: &Observed) -> Option<Step> {
+fn resize(rollout: &Rollout<'_>, observed: &Observed) -> Option<Step> {
     let members = || observed.members.values().filter(|it| it.keeps_data());
     if members().any(|it| it.pod.resize == Resize::Pending) {
         return None;
@@ -32,9 +33,9 @@ fn resize(desired: &Desired, observed: &Observed) -> Option<Step> {
     let is_urgent = trees.any(|it| it.is_nearly_full());
     let may_grow = |member: &Member| {
         member.pod.keeps_limits
-            && (is_urgent || !members().any(|other| casts_doubt(desired, other, member)))
+            && (is_urgent || !members().any(|other| casts_doubt(rollout.desired, other, member)))
     };
-    rollout::due(desired, observed)
+    rollout::due(rollout, observed)
         .filter(|id| observed.members.get(id).is_some_and(may_grow))
         .filter(|&id| rollout::update(observed, id) == Step::Resize { id })
         .min_by_key(|id| rollout::rank(observed, *id))

@@ -8,21 +8,21 @@ use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::leader_changes::Cause;
 use crate::membership::{Role, ServerId};
 use crate::observed::{Observed, epoch};
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::Rollout;
+use crate::wanted::valid_spec::ValidSpec;
 
-pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let Some(leader) = observed.leader() else {
         return Verdict::Pass;
     };
     let is_safe = safety::may_restart(observed, leader, 1);
-    let step = match target(cluster, observed) {
-        Some(Target::Anyone) => match successor(cluster, observed) {
+    let step = match target(spec, observed) {
+        Some(Target::Anyone) => match successor(spec, observed) {
             Some(to) if obstacle(observed, to).is_none() => Step::MoveLeader { to },
             _ => Step::Restart { id: leader },
         },
         Some(Target::Voter(to)) if obstacle(observed, to).is_none() => Step::MoveLeader { to },
-        Some(Target::Zone(to)) if observed.is_calm && !cluster.paused && is_safe.is_ok() => {
+        Some(Target::Zone(to)) if observed.is_calm && !spec.paused && is_safe.is_ok() => {
             match obstacle(observed, to) {
                 None => Step::MoveLeader { to },
                 Some(_) => return Verdict::Pass,
@@ -42,13 +42,13 @@ pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdi
 }
 
 /// The reason why the leader stays though the manifest wants another: one word, and a message.
-pub(crate) fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, String)> {
-    match target(cluster, observed)? {
+pub(crate) fn refusal(spec: &ValidSpec, observed: &Observed) -> Option<(&'static str, String)> {
+    match target(spec, observed)? {
         Target::Anyone => None,
         Target::Voter(to) => Some((MOVE_REFUSED, obstacle(observed, to)?)),
         Target::Zone(to) => Some(("OutsideZone", obstacle(observed, to)?)),
         Target::EmptyZone => {
-            let zone = cluster.preferred_leader_zone.as_ref()?;
+            let zone = spec.preferred_leader_zone.as_ref()?;
             let words = format!("no voter is in zone {zone}; check spec.preferredLeaderZone");
             Some(("OutsideZone", words))
         }
@@ -79,9 +79,9 @@ pub(crate) fn is_calm(
 }
 
 /// True if a user has asked the current leader to hand over.
-pub(super) fn is_requested(cluster: &Cluster, observed: &Observed) -> bool {
+pub(super) fn is_requested(spec: &ValidSpec, observed: &Observed) -> bool {
     matches!(
-        target(cluster, observed),
+        target(spec, observed),
         Some(Target::Anyone | Target::Voter(_))
     )
 }
@@ -96,18 +96,18 @@ enum Target {
     EmptyZone,
 }
 
-fn target(cluster: &Cluster, observed: &Observed) -> Option<Target> {
+fn target(spec: &ValidSpec, observed: &Observed) -> Option<Target> {
     let leader = observed.leader()?;
-    match cluster.move_leader_to {
-        _ if current_epoch(observed) != cluster.move_leader_of_epoch => {}
+    match spec.move_leader_to {
+        _ if current_epoch(observed) != spec.move_leader_of_epoch => {}
         None => return Some(Target::Anyone),
         Some(to) if to != leader => return Some(Target::Voter(to)),
         Some(_) => {}
     }
-    if cluster.preferred_leader_zone.is_none() || is_preferred(cluster, observed, leader) {
+    if spec.preferred_leader_zone.is_none() || is_preferred(spec, observed, leader) {
         return None;
     }
-    match successor(cluster, observed).filter(|id| is_preferred(cluster, observed, *id)) {
+    match successor(spec, observed).filter(|id| is_preferred(spec, observed, *id)) {
         Some(to) => Some(Target::Zone(to)),
         // A voter without a pod may be in that zone.
         None => observed.is_whole().then_some(Target::EmptyZone),
@@ -115,18 +115,18 @@ fn target(cluster: &Cluster, observed: &Observed) -> Option<Target> {
 }
 
 /// The best voter but the leader.
-fn successor(cluster: &Cluster, observed: &Observed) -> Option<ServerId> {
+fn successor(spec: &ValidSpec, observed: &Observed) -> Option<ServerId> {
     let voters = observed.committed.as_ref()?.voters();
     let others = voters.filter(|id| observed.leader() != Some(*id));
-    others.max_by_key(|id| (is_preferred(cluster, observed, *id), *id))
+    others.max_by_key(|id| (is_preferred(spec, observed, *id), *id))
 }
 
-fn is_preferred(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
+fn is_preferred(spec: &ValidSpec, observed: &Observed, id: ServerId) -> bool {
     let zone = observed
         .members
         .get(&id)
         .and_then(|it| it.pod.zone.as_ref());
-    zone.is_some() && zone == cluster.preferred_leader_zone.as_ref()
+    zone.is_some() && zone == spec.preferred_leader_zone.as_ref()
 }
 
 /// The reason why the leader cannot be asked to hand over to this member, however long one waits.
@@ -135,12 +135,14 @@ fn obstacle(observed: &Observed, to: ServerId) -> Option<String> {
     if committed.role(to) != Some(Role::Voter) {
         return Some(format!("member {to} is not a voter"));
     }
-    let is_old = |id: &ServerId| {
+    let is_apache = |id: &ServerId| {
         let answer = observed.members.get(id).and_then(|it| it.answer.as_ref());
-        answer.is_some_and(|it| it.cannot_move_leader)
+        answer.is_some_and(|it| it.is_apache)
     };
-    if let Some(id) = committed.voters().find(is_old) {
-        return Some(format!("member {id} must be upgraded to 0.3.0 first"));
+    if let Some(id) = committed.voters().find(is_apache) {
+        return Some(format!(
+            "member {id} runs Apache's server, and must be upgraded first"
+        ));
     }
     let leader = observed.members.get(&observed.leader()?)?;
     let words = "the leader has an old password of the superuser; move it without naming a voter";

@@ -13,10 +13,10 @@ use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::{Instance, Member, Observed, PodFacts, State, TroubleKind};
 use crate::plan::safety;
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::{Rollout, Standing};
+use crate::wanted::valid_spec::ValidSpec;
 
-pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let Some(committed) = observed.in_force() else {
         return Verdict::Pass;
     };
@@ -36,7 +36,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
             create,
         ],
     };
-    let target = Target { cluster, desired };
+    let target = Target { spec, rollout };
     let mut left_over = None;
     for rule in rules {
         match rule(&target, observed, committed) {
@@ -44,7 +44,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
             Verdict::Do(step) => return Verdict::Do(step),
             Verdict::Wait(reason) if reason.lets_others_pass() => left_over = Some(reason),
             Verdict::Wait(reason) => {
-                let fix = rollout::restart_lagging(cluster, desired, observed);
+                let fix = rollout::restart_lagging(spec, rollout, observed);
                 return fix.map_or(Verdict::Wait(reason), Verdict::Do);
             }
         }
@@ -52,7 +52,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     match left_over {
         Some(reason) => Verdict::Wait(reason),
         None if observed.standby().is_some() => Verdict::Pass,
-        None => super::advertise::rule(cluster, observed, committed),
+        None => super::advertise::rule(spec, observed, committed),
     }
 }
 
@@ -60,18 +60,14 @@ type Rule = fn(&Target<'_>, &Observed, &Membership) -> Verdict;
 
 /// The target: the manifest and the templates.
 struct Target<'a> {
-    cluster: &'a Cluster,
-    desired: &'a Desired,
+    spec: &'a ValidSpec,
+    rollout: &'a Rollout<'a>,
 }
 
 /// Does for a standby what all reconfigurations do for others: lists the members that are to stay.
-fn enlist(
-    Target { cluster, .. }: &Target<'_>,
-    observed: &Observed,
-    listed: &Membership,
-) -> Verdict {
+fn enlist(Target { spec, .. }: &Target<'_>, observed: &Observed, listed: &Membership) -> Verdict {
     let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
-        let surplus = surplus(cluster, observed, listed, role);
+        let surplus = surplus(spec, observed, listed, role);
         let stays = |id: &ServerId| !surplus.contains(id) && !observed.is_copy_of_voter(*id);
         Vec::from_iter(members(observed, listed, role).filter(stays))
     });
@@ -100,12 +96,8 @@ fn rename(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdic
 
 /// Stops members that have left the membership once a majority has applied it, and then retires
 /// them.
-fn leave(
-    Target { cluster, .. }: &Target<'_>,
-    observed: &Observed,
-    committed: &Membership,
-) -> Verdict {
-    let surplus = |role: Role| surplus(cluster, observed, committed, role).into_iter();
+fn leave(Target { spec, .. }: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
+    let surplus = |role: Role| surplus(spec, observed, committed, role).into_iter();
     let gone = surplus(Role::Voter).chain(surplus(Role::Observer));
     let mut gone = Vec::from_iter(gone);
     // A voter whose claim was labelled as an observer's must not come back under its address.
@@ -134,7 +126,7 @@ fn leave(
     else {
         return Verdict::Pass;
     };
-    let data = safety::retention(cluster, observed, member);
+    let data = safety::retention(spec, observed, member);
     if member.role == Role::Voter {
         return Verdict::Do(Step::retire(id, data));
     }
@@ -178,8 +170,8 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
 fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let voters = committed.voters().count();
     let is_safer_alone = voters == 2 && committed.voters().any(|id| observed.keeps_data(id));
-    let grows_first = voters < target.cluster.voters.replicas && !is_safer_alone;
-    let leaves_two = voters == 3 && target.cluster.voters.replicas == 1;
+    let grows_first = voters < target.spec.voters.replicas && !is_safer_alone;
+    let leaves_two = voters == 3 && target.spec.voters.replicas == 1;
     let is_needed = |id| grows_first && observed.healthy(id);
     let stays = |id: ServerId| committed.role(id) == Some(Role::Voter) && is_needed(id);
     let lost = committed
@@ -208,7 +200,7 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
 /// The second voter cannot come from the observers: its promotion needs its own ack, and the leader
 /// only asks followers for one. See [`join_single`].
 fn promote(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
-    let surplus = surplus(target.cluster, observed, committed, Role::Voter);
+    let surplus = surplus(target.spec, observed, committed, Role::Voter);
     let future = members(observed, committed, Role::Voter).filter(|id| !surplus.contains(id));
     let Some(id) = future
         .filter(|id| committed.role(*id) == Some(Role::Observer))
@@ -226,22 +218,19 @@ fn promote(target: &Target<'_>, observed: &Observed, committed: &Membership) -> 
 /// two voters the loss of either would end the ensemble. They are started outside the membership
 /// and so follow without a vote. Once both have caught up, a single change makes them voters.
 fn join_single(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
-    let Target { cluster, desired } = target;
-    let surplus = surplus(cluster, observed, committed, Role::Voter);
+    let Target { spec, rollout } = target;
+    let surplus = surplus(spec, observed, committed, Role::Voter);
     let future = members(observed, committed, Role::Voter)
         .filter(|id| !surplus.contains(id) && committed.role(*id).is_none());
     let ids: Vec<ServerId> = future.take(2).collect();
     if ids.is_empty() || !is_single(committed) {
         return Verdict::Pass;
     }
-    if ids.len() < 2 && cluster.voters.replicas > 2 {
+    if ids.len() < 2 && spec.voters.replicas > 2 {
         return create(target, observed, committed);
     }
     let instance = |id: &ServerId| observed.members.get(id).map(|member| member.instance);
-    let outdated = |id: &ServerId| {
-        let member = observed.members.get(id);
-        member.is_some_and(|member| super::canary::is_outdated(desired, member))
-    };
+    let outdated = |id: &ServerId| rollout.standing(*id).is_some_and(Standing::is_outdated);
     let may_start = |id: &ServerId| match instance(id) {
         Some(Instance::New | Instance::Stopped) => true,
         Some(Instance::Failed) => outdated(id) && !safety::may_serve_unseen(observed, *id),
@@ -262,13 +251,13 @@ fn join_single(target: &Target<'_>, observed: &Observed, committed: &Membership)
 fn promote_from(
     state: State,
     ids: Vec<ServerId>,
-    Target { cluster, .. }: &Target<'_>,
+    Target { spec, .. }: &Target<'_>,
     observed: &Observed,
     committed: &Membership,
 ) -> Verdict {
     // The quorum must not rely on a member that will not come back. If it could be replaced, it
     // would be by now.
-    let hindered = |id: &ServerId| repair::hindered(cluster, observed, *id);
+    let hindered = |id: &ServerId| repair::hindered(spec, observed, *id);
     if let Some(waits) = ids.iter().find_map(hindered) {
         return Verdict::Wait(waits);
     }
@@ -299,12 +288,12 @@ fn promote_from(
 }
 
 fn shrink_voters(
-    Target { cluster, desired }: &Target<'_>,
+    Target { spec, rollout }: &Target<'_>,
     observed: &Observed,
     committed: &Membership,
 ) -> Verdict {
-    let mut ids = surplus(cluster, observed, committed, Role::Voter);
-    if cluster.voters.replicas == 1 {
+    let mut ids = surplus(spec, observed, committed, Role::Voter);
+    if spec.voters.replicas == 1 {
         // The last voter should need no restart. That matters more than who leads.
         ids = ranked(observed, committed, Role::Voter);
         let stays = |id| {
@@ -312,7 +301,7 @@ fn shrink_voters(
                 && observed.keeps_data(id)
                 && !observed.is_outgoing(id)
         };
-        ids.sort_by_key(|id| (stays(*id), rollout::proves_template(desired, observed, *id)));
+        ids.sort_by_key(|id| (stays(*id), rollout::proves_template(rollout, observed, *id)));
         ids.pop();
         // The last voter must not come to need one that was given up, and may never come back once
         // it has stopped.
@@ -332,7 +321,7 @@ fn shrink_voters(
     let has_log = ids
         .iter()
         .any(|id| observed.votes(*id) && observed.keeps_data(*id));
-    if let Some(reason) = backup::needs(cluster, observed, &ids).filter(|_| has_log) {
+    if let Some(reason) = backup::needs(spec, observed, &ids).filter(|_| has_log) {
         return Verdict::Wait(reason);
     }
     match ids.is_empty() {
@@ -342,12 +331,12 @@ fn shrink_voters(
 }
 
 fn shrink_observers(
-    Target { cluster, .. }: &Target<'_>,
+    Target { spec, .. }: &Target<'_>,
     observed: &Observed,
     committed: &Membership,
 ) -> Verdict {
     let votes = |id: &ServerId| committed.role(*id) == Some(Role::Voter);
-    let ids = surplus(cluster, observed, committed, Role::Observer).into_iter();
+    let ids = surplus(spec, observed, committed, Role::Observer).into_iter();
     let ids: Vec<ServerId> = ids.filter(|id| !votes(id)).collect();
     if !ids.is_empty() {
         return remove(observed, committed, ids);
@@ -355,7 +344,7 @@ fn shrink_observers(
     // Somebody may have changed the label with the role on a voter's claim. It leaves when enough
     // others vote.
     let mut others = ranked(observed, committed, Role::Observer).into_iter();
-    let spare = committed.voters().count() > cluster.voters.replicas;
+    let spare = committed.voters().count() > spec.voters.replicas;
     match others.find(votes).filter(|_| spare) {
         Some(id) => remove(observed, committed, vec![id]),
         None => Verdict::Pass,
@@ -390,18 +379,18 @@ fn join(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict 
 /// Creates missing members. The next voter has to wait until the previous one can vote and all
 /// voters are healthy.
 fn create(
-    Target { cluster, .. }: &Target<'_>,
+    Target { spec, .. }: &Target<'_>,
     observed: &Observed,
     committed: &Membership,
 ) -> Verdict {
     for role in [Role::Voter, Role::Observer] {
         let present = members(observed, committed, role).count();
-        let count = match (cluster.role(role).replicas.saturating_sub(present), role) {
+        let count = match (spec.role(role).replicas.saturating_sub(present), role) {
             (0, _) => continue,
             (_, Role::Voter) if observed.standby().is_none() => 1,
             (missing, _) => missing,
         };
-        let ids: Vec<ServerId> = kept(cluster, observed, role).take(count).collect();
+        let ids: Vec<ServerId> = kept(spec, observed, role).take(count).collect();
         if !ids.is_empty() {
             return Verdict::Do(Step::Return { ids });
         }
@@ -411,15 +400,13 @@ fn create(
         let taken = |id: ServerId| {
             observed.members.contains_key(&id)
                 || committed.servers.contains_key(&id)
-                || cluster.reserves(id)
+                || spec.reserves(id)
                 || observed.recovery.is_former(id)
         };
-        let free = observed
-            .ids_for_members(cluster.follow.as_ref())
-            .map(ServerId);
+        let free = observed.ids_for_members(spec.follow.as_ref()).map(ServerId);
         let ids = observed.choose_ids(role, free.filter(|id| !taken(*id)), count);
         if ids.is_empty() {
-            return Verdict::Wait(no_free_id(cluster, observed));
+            return Verdict::Wait(no_free_id(spec, observed));
         }
         let step = Step::Create { ids, role };
         return match safety::may_grow(observed) {
@@ -434,8 +421,8 @@ fn create(
 }
 
 /// Retained data takes up the ids, or else a site's home allows no more.
-fn no_free_id(cluster: &Cluster, observed: &Observed) -> Reason {
-    let ids = observed.ids_for_members(cluster.follow.as_ref());
+fn no_free_id(spec: &ValidSpec, observed: &Observed) -> Reason {
+    let ids = observed.ids_for_members(spec.follow.as_ref());
     let mut members = observed.members.iter();
     match observed.home().is_none() || members.any(|(id, it)| it.retired && ids.contains(&id.0)) {
         true => Reason::NoFreeId,
@@ -455,7 +442,7 @@ fn frees_its_node(observed: &Observed) -> Option<ServerId> {
 
 /// The observers that were scaled down and have kept their data. Voters do not return: their data
 /// has an old membership, in which they might form a quorum.
-fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> impl Iterator<Item = ServerId> {
+fn kept(spec: &ValidSpec, observed: &Observed, role: Role) -> impl Iterator<Item = ServerId> {
     let returns = |member: &Member| {
         let away = matches!(member.instance, Instance::New | Instance::Stopped);
         member.role == Role::Observer
@@ -467,7 +454,7 @@ fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> impl Iterator<Ite
     let members = observed
         .members
         .iter()
-        .filter(|(id, _)| !cluster.reserves(**id) && !observed.recovery.is_former(**id))
+        .filter(|(id, _)| !spec.reserves(**id) && !observed.recovery.is_former(**id))
         .filter(|(id, _)| !has_run_at_voters_address(observed, **id));
     let kept = members.filter(move |(_, member)| role == Role::Observer && returns(member));
     kept.map(|(id, _)| *id)
@@ -510,13 +497,13 @@ fn members(
 
 /// The surplus members of a role, in the order in which to remove them.
 fn surplus(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     committed: &Membership,
     role: Role,
 ) -> Vec<ServerId> {
     let mut ids = ranked(observed, committed, role);
-    ids.truncate(ids.len().saturating_sub(cluster.role(role).replicas));
+    ids.truncate(ids.len().saturating_sub(spec.role(role).replicas));
     ids
 }
 

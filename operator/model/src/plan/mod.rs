@@ -1,11 +1,12 @@
-//! `(Cluster, Desired, Observed)` → the next step, or what it waits for. Pure, and the same for
+//! `(ValidSpec, Desired, Observed)` → the next step, or what it waits for. Pure, and the same for
 //! every backend.
 //!
 //! The planner goes through a ranked list of rules. Each one passes, names a step or names what to
 //! wait for. The search ends at the first that does not pass, so a later rule never overtakes an
 //! earlier one. Only the waits of `Reason::lets_others_pass` do not end it.
 //!
-//! The [`Mode`] picks the list.
+//! The [`Mode`] picks the list. Before any rule runs, `standing` classifies each member against the
+//! current template.
 //!
 //! Several voters become one only when that one is ready with the current template. Until then all
 //! rules aim at three.
@@ -24,15 +25,16 @@ mod growth;
 pub(crate) mod leader;
 mod membership;
 mod mode;
+mod node_capacity;
 mod password;
 pub mod rebalance;
 pub(crate) mod recovery;
 mod repair;
 mod replacement;
 mod rollout;
-mod room;
 pub mod safety;
 pub(crate) mod standby;
+mod standing;
 mod steps;
 pub(crate) mod suspension;
 pub mod take_over;
@@ -49,9 +51,10 @@ use crate::membership::{Membership, Role, ServerId};
 use crate::observed::certificates::{Awaited, CertStep};
 use crate::observed::{Instance, Member, Observed, Unrecoverable, UpdateSlot};
 use crate::plan::safety::Unsafe;
+use crate::plan::standing::{Rollout, Standing};
 use crate::stage::TlsStage;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 use forecast::forecast;
 use recovery::copies;
@@ -65,10 +68,10 @@ pub use leader::MOVE_REFUSED;
 pub use mode::Mode;
 pub use repair::Blocker;
 pub(crate) use rollout::observers_before_update;
-pub use rollout::{is_for_release, is_proven, stays_behind};
+pub use rollout::{is_for_release, is_proven};
 pub use standby::site::SiteWait;
+pub use standing::stays_behind;
 pub use suspension::wants_shipper;
-pub use take_over as migrate;
 pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
 
 /// The next step, or the reason why there is none.
@@ -182,12 +185,6 @@ pub enum Step {
         /// The member.
         id: ServerId,
     },
-    /// Take members out of the Services before they are stopped, because their servers would not
-    /// leave by themselves.
-    Withdraw {
-        /// The members.
-        ids: Vec<ServerId>,
-    },
     /// Write off a member whose data is lost, damaged or out of reach: record that it will not come
     /// back. It then leaves the membership, and a new member with another id takes its place.
     Replace {
@@ -242,11 +239,6 @@ pub enum Reason {
     Starting(Vec<ServerId>),
     /// The kubelets of these members have yet to apply their new CPU and memory.
     Resizing(Vec<ServerId>),
-    /// DNS caches may have the old addresses of these members, and clients are about to need the
-    /// new ones.
-    NewAddresses(Vec<ServerId>),
-    /// Services may still send clients to these members, which are about to stop.
-    Withdrawing(Vec<ServerId>),
     /// The next step would be unsafe now.
     Unsafe {
         /// The step in words.
@@ -352,20 +344,17 @@ enum Verdict {
     Wait(Reason),
 }
 
-type Rule = fn(&Cluster, &Desired, &Observed) -> Verdict;
+type Rule = fn(&ValidSpec, &Rollout<'_>, &Observed) -> Verdict;
 
 /// Makes the plan, with a forecast of the steps that follow.
-pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
-    let mut plan = next(cluster, desired, observed);
-    if let Some(preparation) = departure::prepare(observed, &plan) {
-        plan = preparation;
-    }
+pub fn plan(spec: &ValidSpec, desired: &Desired, observed: &Observed) -> Plan {
+    let mut plan = next(spec, desired, observed);
     plan.cause = plan
         .next
         .as_ref()
-        .and_then(|it| Cause::of(cluster, desired, observed, it));
+        .and_then(|it| Cause::of(spec, desired, observed, it));
     let mut world = observed.clone();
-    let mut going_on = cluster.clone();
+    let mut going_on = spec.clone();
     going_on.paused = false;
     (world.turn, world.volume_refused) = (UpdateSlot::NotNeeded, None);
     if !matches!(plan.waiting, Some(Reason::QuorumLost(_))) {
@@ -383,7 +372,7 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
             plan.blocked_by
                 .extend((plan.waiting.as_ref() != Some(&reason)).then(|| reason.to_string()));
         }
-        if rollout::keeps_three_voters(cluster, desired, observed) {
+        if rollout::keeps_three_voters(spec, &Rollout::of(desired, observed), observed) {
             plan.blocked_by.push(words::KEEPS_THREE_VOTERS.into());
         }
     }
@@ -391,9 +380,10 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
 }
 
 /// Finds the next step, or what to wait for.
-pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
-    if rollout::keeps_three_voters(cluster, desired, observed) {
-        let mut three = cluster.clone();
+pub fn next(spec: &ValidSpec, desired: &Desired, observed: &Observed) -> Plan {
+    let rollout = &Rollout::of(desired, observed);
+    if rollout::keeps_three_voters(spec, rollout, observed) {
+        let mut three = spec.clone();
         three.voters.replicas = 3;
         return next(&three, desired, observed);
     }
@@ -401,9 +391,9 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
     let mut left_over = None;
     // A pause must not let a second history grow.
-    let is_paused = cluster.paused && !observed.must_not_lead(cluster.follow.as_ref());
-    for rule in Mode::of(cluster, observed).rules() {
-        match rule(cluster, desired, observed) {
+    let is_paused = spec.paused && !observed.must_not_lead(spec.follow.as_ref());
+    for rule in Mode::of(spec, observed).rules() {
+        match rule(spec, rollout, observed) {
             Verdict::Pass => {}
             Verdict::Do(Step::Restart { id }) if tls::lacks_certificate(desired, observed, id) => {
                 let (step, why) = (Step::Restart { id }.to_string(), Unsafe::NoCertificate);
@@ -432,17 +422,13 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     // If the voter that the backup needs is down, other waits only follow from that.
     let is_root = matches!(&left_over, Some(Reason::Backup(ids)) if ids.iter().any(|id| observed.votes(*id) && !observed.healthy(*id)));
-    if plan.at_rest() || is_root && plan.next.is_none() && !cluster.paused {
+    if plan.at_rest() || is_root && plan.next.is_none() && !spec.paused {
         plan.waiting = left_over.or(plan.waiting);
     }
     // A cluster that expands no volume may still create one, and the other way round.
     let postponed = postponed.into_iter();
     let postponed = postponed.min_by_key(|step| step.volume_request() == refused);
-    let certify = observed
-        .certificates
-        .chore
-        .clone()
-        .filter(|_| !cluster.paused);
+    let certify = observed.certificates.chore.clone().filter(|_| !spec.paused);
     if let (None, Some(step)) = (&plan.next, certify.map(Step::Certify).or(postponed)) {
         (plan.next, plan.waiting) = (Some(step), None);
     }
@@ -452,21 +438,21 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
 /// Decides the first members once, and repeats the step until each has a volume. One may lose its
 /// volume before there was a leader, and the others cannot begin without it. An ensemble that has
 /// ever had a leader is never bootstrapped again.
-fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn bootstrap(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let Some(initial) = &observed.initial else {
-        return Verdict::Do(first_members(cluster, observed));
+        return Verdict::Do(first_members(spec, observed));
     };
     // Its members do not wait for each other, so missing ones are created like any others.
     if observed.standby().is_some() {
         return Verdict::Pass;
     }
     let was_led = observed.was_led();
-    if was_led && observed.members.is_empty() && cluster.backup.is_none() {
+    if was_led && observed.members.is_empty() && spec.backup.is_none() {
         return Verdict::Wait(Reason::AllLost);
     }
-    let fewer = |role: Role| cluster.role(role).replicas < initial.with_role(role).count();
+    let fewer = |role: Role| spec.role(role).replicas < initial.with_role(role).count();
     if !was_led && (fewer(Role::Voter) || fewer(Role::Observer)) {
-        match begin_anew(cluster, observed, initial) {
+        match begin_anew(spec, observed, initial) {
             Verdict::Pass => {}
             verdict => return verdict,
         }
@@ -486,10 +472,10 @@ fn bootstrap(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 /// each other. So if one of them has never existed there is no history, and all of them may be
 /// deleted. The one that has never existed is the proof, and is therefore deleted last. Nor is
 /// there a history if one has no volume yet and none has been started.
-fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> Verdict {
+fn begin_anew(spec: &ValidSpec, observed: &Observed, initial: &Membership) -> Verdict {
     let members = &observed.members;
     if members.is_empty() {
-        return Verdict::Do(first_members(cluster, observed));
+        return Verdict::Do(first_members(spec, observed));
     }
     let unprovisioned = |id: &ServerId| members.get(id).is_some_and(|member| member.unprovisioned);
     let is_new = |member: &Member| member.instance == Instance::New;
@@ -515,21 +501,19 @@ fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> V
     Verdict::Do(Step::retire(id, data))
 }
 
-fn first_members(cluster: &Cluster, observed: &Observed) -> Step {
-    let ids = observed
-        .ids_for_members(cluster.follow.as_ref())
-        .map(ServerId);
-    let mut ids = ids.filter(|id| !cluster.reserves(*id));
+fn first_members(spec: &ValidSpec, observed: &Observed) -> Step {
+    let ids = observed.ids_for_members(spec.follow.as_ref()).map(ServerId);
+    let mut ids = ids.filter(|id| !spec.reserves(*id));
     Step::Bootstrap {
-        voters: ids.by_ref().take(cluster.voters.replicas).collect(),
-        observers: ids.take(cluster.observers.replicas).collect(),
+        voters: ids.by_ref().take(spec.voters.replicas).collect(),
+        observers: ids.take(spec.observers.replicas).collect(),
     }
 }
 
 /// Starts members that are down. A member that has never run waits until it is part of the
 /// membership. One that has run before is started even if no membership is known, because that is
 /// what restores the quorum.
-fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+fn start(_: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let lists = |membership: Option<&Membership>, id| {
         membership.is_some_and(|it| it.servers.contains_key(&id))
     };
@@ -545,8 +529,8 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let may_start = |(id, member): &(&ServerId, &Member)| match member.instance {
         _ if member.retired || member.lost_its_volume() => false,
         _ if observed.recovery.is_former(**id) => false,
-        _ if tls::lacks_certificate(desired, observed, **id) => false,
-        _ if room::gives_way(observed, **id) => false,
+        _ if tls::lacks_certificate(rollout.desired, observed, **id) => false,
+        _ if node_capacity::gives_way(observed, **id) => false,
         Instance::New if recovery::is_first_voter(observed, **id) => true,
         Instance::New => belongs(**id) || (member.founder && founds(**id)),
         Instance::Stopped if member.restored => {
@@ -556,14 +540,14 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         // Its pod was refused. After the pause it counts as stopped again.
         Instance::Failed if member.restored && member.pod.name.is_none() => false,
         Instance::Failed
-            if has_crashed(member) && rollout::would_prolong_outage(desired, observed) =>
+            if has_crashed(member) && rollout::would_prolong_outage(rollout, observed) =>
         {
             false
         }
-        Instance::Failed if rollout::keeps_its_pod(desired, observed, member) => false,
+        Instance::Failed if rollout::keeps_its_pod(rollout, observed, member) => false,
         // A new configuration ends the pause after a failure.
         Instance::Failed => {
-            canary::is_outdated(desired, member)
+            rollout.standing(**id).is_some_and(Standing::is_outdated)
                 && !left(**id)
                 && !safety::may_serve_unseen(observed, **id)
         }
@@ -576,24 +560,24 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
 
 /// Deletes pods that have found no node and must not run any more. Such a pod does not keep its
 /// claim from being deleted, and would start with the next claim of that name, even with a copy
-/// from a backup. No quorum relies on it. Those that [give way](room) to a voter go, too.
-fn stop_unscheduled(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+/// from a backup. No quorum relies on it. Those that [give way](node_capacity) to a voter go, too.
+fn stop_unscheduled(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let unwanted = observed.members.iter().filter(|(id, member)| {
         let has_no_node = member.pod.name.is_some() && member.pod.node.is_none();
         member.instance == Instance::Failed
             && has_no_node
-            && (member.retired || member.restored || room::gives_way(observed, **id))
+            && (member.retired || member.restored || node_capacity::gives_way(observed, **id))
     });
     for_all(unwanted, |ids| Verdict::Do(Step::Stop { ids }))
 }
 
 /// Without a leader nothing else is known to be safe.
-fn lead(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn lead(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     if safety::led_membership(observed).is_ok() {
         return Verdict::Pass;
     }
-    if copies::is_quorum_lost(cluster, observed) {
-        let copies = copies::copies(cluster, observed);
+    if copies::is_quorum_lost(spec, observed) {
+        let copies = copies::copies(spec, observed);
         return Verdict::Wait(Reason::QuorumLost(
             copies.iter().find_map(|it| it.approval()),
         ));
@@ -602,7 +586,7 @@ fn lead(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 }
 
 /// Rewrites stale configuration files before their members need them. Those of a standby restart.
-fn render(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn render(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let stale = observed.members.iter().filter(|(id, member)| {
         member.stale_file && observed.healthy(**id) && observed.standby().is_none()
     });
@@ -611,13 +595,13 @@ fn render(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Expands the volumes of members that cannot write any more. A server that fails on its node may
 /// lack the room to start.
-fn grow_full(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn grow_full(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let fails = |member: &Member| member.instance == Instance::Failed && member.pod.node.is_some();
     grow_if(observed, |member| member.is_blocked() || fails(member))
 }
 
 /// Expands volumes while they are in use.
-fn grow(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn grow(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     grow_if(observed, |member| member.outgoing.is_none())
 }
 
@@ -630,16 +614,16 @@ fn grow_if(observed: &Observed, holds: impl Fn(&Member) -> bool) -> Verdict {
     }
 }
 
-/// Waits for the members that are not ready, unless all of them are absent observers.
-fn rest_unless_absent(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+/// Waits for the members that are not ready, unless all of them are excused observers.
+fn rest_unless_excused(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let mut members = observed.members.iter();
-    match members.all(|(id, it)| it.retired || it.is_absent || observed.ready(*id)) {
+    match members.all(|(id, it)| it.retired || it.is_excused || observed.ready(*id)) {
         true => Verdict::Pass,
-        false => rest(cluster, desired, observed),
+        false => rest(spec, rollout, observed),
     }
 }
 
-fn rest(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn rest(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let committed = observed.in_force();
     let has_left = |id: &ServerId| committed.is_some_and(|it| it.role(*id).is_none());
     let away = |instances: &[Instance]| -> Vec<ServerId> {

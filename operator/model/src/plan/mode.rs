@@ -6,7 +6,7 @@ use super::{
 };
 use crate::crd::take_over::Phase;
 use crate::observed::Observed;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The way in which an ensemble is run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +24,8 @@ pub enum Mode {
 
 impl Mode {
     /// The mode of an ensemble.
-    pub fn of(cluster: &Cluster, observed: &Observed) -> Self {
-        match cluster.take_over_phase() {
+    pub fn of(spec: &ValidSpec, observed: &Observed) -> Self {
+        match spec.take_over_phase() {
             _ if observed.standby().is_some() => Self::Standby,
             Some(phase) if phase < Phase::Renamed => Self::TakingOver(phase),
             _ if observed.recovery.under_way().is_some() => Self::Recovering,
@@ -72,10 +72,10 @@ const NORMAL: &[Rule] = &[
     repair::discard,            // replaced members have left their data
     super::grow,                // volumes are too small
     standby::reach_source,      // no member of a standby has a leader
-    super::rest_unless_absent,  // members are not ready
+    super::rest_unless_excused, // members are not ready
     repair::rest,               // a member needs help
     super::leader::rule,        // the manifest wants another leader
-    super::rest,                // observers are absent
+    super::rest,                // observers are excused
     repair::await_deletion,     // finalizers keep the claims of former members
     tls::rest,                  // certificates wait for others
     rollout::update_slot,       // only the operator's new release is missing

@@ -1,19 +1,20 @@
 //! The restart that lets the operator change the membership again after the superuser's password
 //! has changed.
 
-use super::rollout::{rank, running, waits_for_third_voter};
+use super::rollout::{rank, waits_for_third_voter};
+use super::standing::running;
 use super::{Step, Verdict, membership, safety};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Member, Observed};
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::Rollout;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Restarts one member if none knows the current superuser password, as after the Secret was lost
 /// and created again. The membership can only be changed through a member that knows it, and one is
 /// enough. This does not wait for members that are down: the membership may have to change because
 /// they never come back. If no member can be spared the other rules go on, since somebody may still
 /// restore the old password.
-pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let member = |id: &ServerId| observed.members.get(id);
     let is_old = |id: &ServerId| member(id).is_some_and(|member| member.old_password);
     let may_help = |id: ServerId| observed.healthy(id) || !observed.password_overdue;
@@ -35,9 +36,9 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
     };
     // A restart that stops the service must be needed now. The password may be accepted again, the
     // rejected change may be done, or it may wait for members that can be restarted instead.
-    let is_due = |id: &ServerId| match waits_for_third_voter(cluster, observed, *id) {
+    let is_due = |id: &ServerId| match waits_for_third_voter(spec, observed, *id) {
         true => observed.password_overdue,
-        false => !is_in_every_quorum(observed, *id) || needs_password(cluster, desired, observed),
+        false => !is_in_every_quorum(observed, *id) || needs_password(spec, rollout, observed),
     };
     match healthy.into_iter().chain(first).filter(is_due).find(spare) {
         Some(id) => Verdict::Do(Step::Restart { id }),
@@ -52,10 +53,10 @@ fn is_in_every_quorum(observed: &Observed, id: ServerId) -> bool {
 }
 
 /// True if the next step towards the wanted membership is one that only the superuser may take.
-fn needs_password(cluster: &Cluster, desired: &Desired, observed: &Observed) -> bool {
-    match membership::rule(cluster, desired, observed) {
+fn needs_password(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> bool {
+    match membership::rule(spec, rollout, observed) {
         // Being rid of observers that serve nobody is not worth an outage.
-        Verdict::Do(Step::Remove { ids, .. }) => !ids.iter().all(|id| observed.is_absent(*id)),
+        Verdict::Do(Step::Remove { ids, .. }) => !ids.iter().all(|id| observed.is_excused(*id)),
         Verdict::Do(Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. }) => true,
         _ => false,
     }

@@ -22,8 +22,8 @@ use super::{Mode, Plan};
 use crate::crd::rebalance::{KeepOff, RebalanceState, RebalanceStatus};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Member, Observed};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::hash_of;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// A member that takes clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,18 +57,18 @@ pub const SETTLE: Duration = Duration::from_secs(5);
 /// Keeps the operator's record, and returns the round that is due. `trouble` is the error of the
 /// last pass.
 pub fn follow(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     plan: &Plan,
     record: &mut Option<RebalanceStatus>,
     trouble: Option<&str>,
     now: Timestamp,
 ) -> Round {
-    let Some(wanted) = cluster.rebalance else {
+    let Some(wanted) = spec.rebalance else {
         *record = None;
         return Round::new();
     };
-    let is_normal = Mode::of(cluster, observed) == Mode::Normal && !cluster.paused;
+    let is_normal = Mode::of(spec, observed) == Mode::Normal && !spec.paused;
     if !(is_normal && plan.at_rest() && observed.is_whole()) {
         return Round::new();
     }
@@ -91,7 +91,7 @@ pub fn follow(
         return Round::new();
     }
     let Some(hosts) = hosts(observed) else {
-        (record.state, record.message) = (RebalanceState::GaveUp, TOO_OLD.into());
+        (record.state, record.message) = (RebalanceState::GaveUp, CANNOT_SHED.into());
         return Round::new();
     };
     record.at = Some(Time(now));
@@ -233,7 +233,7 @@ fn serving(observed: &Observed) -> impl Iterator<Item = (ServerId, &Member)> {
 }
 
 /// The reason if a member does not report its clients.
-pub const TOO_OLD: &str =
-    "a member runs a release before 0.3.0, which cannot let clients go; upgrade it";
+pub const CANNOT_SHED: &str =
+    "a member runs Apache's server, which cannot let clients go; finish the migration first";
 const COME_BACK: &str = "they do not reach the members that have room. Check that their connect string leads \
     to all members. For example, one that names only voters leads to no observer";

@@ -5,15 +5,15 @@
 //! lost member has left the membership its pod is deleted, and then its data by policy, as soon as
 //! it is certain that it no longer runs.
 
-use super::{Reason, Step, Verdict, backup, rollout};
+use super::{Reason, Step, Verdict, backup};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, Outgoing, Unrecoverable};
 use crate::plan::safety::{Unsafe, confirmed, may_leave, retention, unsettled};
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::{Rollout, RolloutState};
+use crate::wanted::valid_spec::ValidSpec;
 
-pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let Some(committed) = observed.in_force() else {
         return Verdict::Pass;
     };
@@ -21,11 +21,11 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
         Verdict::Pass => {}
         verdict => return verdict,
     }
-    let needed = |id| backup::needs(cluster, observed, &[id]).filter(|_| observed.votes(id));
+    let needed = |id| backup::needs(spec, observed, &[id]).filter(|_| observed.votes(id));
     let replaceable = unrecoverable(observed)
         .chain(outgoing_and_down(observed).filter(|(id, _)| needed(*id).is_none()))
-        .filter(|(id, _)| !waits_for_rollout(desired, observed, *id))
-        .find(|(id, why)| blocker(cluster, observed, *id, why).is_none());
+        .filter(|(id, _)| !waits_for_rollout(rollout, observed, *id))
+        .find(|(id, why)| blocker(spec, observed, *id, why).is_none());
     match replaceable {
         Some((id, why)) => Verdict::Do(Step::Replace {
             id,
@@ -39,7 +39,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
 
 /// Deletes members that wait for the wrong volume. They have no data, and are made again like any
 /// member that is missing.
-pub(super) fn cancel_wrong_volumes(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn cancel_wrong_volumes(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let known = observed.known().filter(|_| observed.was_led());
     let wrong = observed.members.iter().find(|(id, member)| {
         let has_voted = known.is_some_and(|it| it.role(**id) == Some(Role::Voter));
@@ -54,27 +54,27 @@ pub(super) fn cancel_wrong_volumes(_: &Cluster, _: &Desired, observed: &Observed
 /// True if one of three voters still serves while the rollout is stopped. Its replacement would
 /// fail too, and leave two voters until the manifest is corrected. The pod's readiness tells that
 /// it serves, since an answer may be lost.
-fn waits_for_rollout(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
+fn waits_for_rollout(rollout: &Rollout<'_>, observed: &Observed, id: ServerId) -> bool {
     let is_one_of_three =
         |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 3;
     let serves = |it: &Member| it.pod.ready == Some(true) && !it.is_ready_but_blocked();
     observed.committed.as_ref().is_some_and(is_one_of_three)
         && observed.members.get(&id).is_some_and(serves)
-        && rollout::is_stopped(desired, observed)
+        && rollout.state == RolloutState::Halted
 }
 
 /// Reports members that must be replaced but cannot be, when there is nothing else to do or to wait
 /// for.
-pub(super) fn rest(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rest(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let mut unrecoverable = unrecoverable(observed);
-    let hindered = unrecoverable.find_map(|(id, _)| hindered(cluster, observed, id));
+    let hindered = unrecoverable.find_map(|(id, _)| hindered(spec, observed, id));
     hindered.map_or(Verdict::Pass, Verdict::Wait)
 }
 
 /// Why a member that cannot come back is not replaced. `None` if it is replaced, or need not be.
-pub(super) fn hindered(cluster: &Cluster, observed: &Observed, id: ServerId) -> Option<Reason> {
+pub(super) fn hindered(spec: &ValidSpec, observed: &Observed, id: ServerId) -> Option<Reason> {
     let why = observed.members.get(&id)?.unrecoverable.clone()?;
-    let blocker = blocker(cluster, observed, id, &why)?;
+    let blocker = blocker(spec, observed, id, &why)?;
     Some(Reason::Unrecoverable { id, why, blocker })
 }
 
@@ -127,7 +127,7 @@ fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Un
 }
 
 fn blocker(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     id: ServerId,
     why: &Unrecoverable,
@@ -135,7 +135,7 @@ fn blocker(
     let off = match why {
         // The operator only detects a lost node if the manifest asks for such repairs.
         Unrecoverable::NodeLost(_) | Unrecoverable::Requested | Unrecoverable::Moving => false,
-        _ => !cluster.replace_damaged,
+        _ => !spec.replace_damaged,
     };
     if off {
         return Some(Blocker::Off);
@@ -162,7 +162,7 @@ fn blocker(
     if committed.voters().filter(given_up).any(goes_first) {
         return Some(Blocker::OneAtATime);
     }
-    if observed.healthy(id) && committed.voters().count() < cluster.voters.replicas {
+    if observed.healthy(id) && committed.voters().count() < spec.voters.replicas {
         return Some(Blocker::GrowsFirst);
     }
     may_leave(observed, &[id]).err().map(Blocker::Unsafe)
@@ -185,7 +185,7 @@ fn stop_retired(observed: &Observed, committed: &Membership) -> Verdict {
 }
 
 /// Reports pods and claims of former members that are deleted, but still there.
-pub(super) fn await_deletion(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn await_deletion(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let held = observed
         .members
         .iter()
@@ -195,11 +195,11 @@ pub(super) fn await_deletion(_: &Cluster, _: &Desired, observed: &Observed) -> V
 
 /// Deletes the data of replaced members if the policy says so: after their replacements are
 /// complete, and once it is certain that they no longer run.
-pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn discard(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let Some(committed) = observed.in_force() else {
         return Verdict::Pass;
     };
-    let policy = |member: &Member| retention(cluster, observed, member);
+    let policy = |member: &Member| retention(spec, observed, member);
     let mut members = observed.members.iter();
     let over = members.find(|(id, member)| {
         let over = matches!(member.instance, Instance::New | Instance::Stopped);
@@ -210,7 +210,7 @@ pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
         return Verdict::Pass;
     };
     if let Some(reason) =
-        backup::needs(cluster, observed, &[*id]).filter(|_| member.role == Role::Voter)
+        backup::needs(spec, observed, &[*id]).filter(|_| member.role == Role::Voter)
     {
         return Verdict::Wait(reason);
     }

@@ -11,31 +11,31 @@
 //! A single voter goes by way of three, since either of two would end the ensemble. The observers
 //! follow the voters.
 
-use super::{Reason, Step, Verdict, canary, membership, rollout};
+use super::{Reason, Step, Verdict, canary, membership};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Observed};
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::{Rollout, RolloutState};
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Changes the membership, with a successor for one outgoing member.
-pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let mut roles = [Role::Voter, Role::Observer].into_iter();
     let first = roles.find_map(|role| Some((role, outgoing(observed, role).next()?)));
     let due = first.filter(|(role, _)| {
         observed
             .in_force()
-            .is_some_and(|it| needs_successor(cluster, observed, it, *role))
+            .is_some_and(|it| needs_successor(spec, observed, it, *role))
     });
     let Some((role, id)) = due else {
-        return membership::rule(cluster, desired, observed);
+        return membership::rule(spec, rollout, observed);
     };
-    let mut larger = cluster.clone();
-    match (role, cluster.voters.replicas) {
+    let mut larger = spec.clone();
+    match (role, spec.voters.replicas) {
         (Role::Voter, 1) if observed.standby().is_none() => larger.voters.replicas = 3,
         (Role::Voter, _) => larger.voters.replicas += 1,
         (Role::Observer, _) => larger.observers.replicas += 1,
     }
-    let verdict = membership::rule(&larger, desired, observed);
+    let verdict = membership::rule(&larger, rollout, observed);
     let Verdict::Do(step @ Step::Create { .. }) = &verdict else {
         return verdict;
     };
@@ -46,8 +46,8 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
         return Verdict::Wait(Reason::Stopping(vec![*id]));
     }
     // The same edit may have changed the template, which each successor spreads.
-    match canary::check(desired, observed, id) {
-        Ok(()) if rollout::is_stopped(desired, observed) => super::rest(cluster, desired, observed),
+    match canary::check(rollout.desired, observed, id) {
+        Ok(()) if rollout.state == RolloutState::Halted => super::rest(spec, rollout, observed),
         Ok(()) => verdict,
         Err(why) => Verdict::Wait(Reason::Unsafe {
             step: step.to_string(),
@@ -57,7 +57,7 @@ pub(super) fn rule(cluster: &Cluster, desired: &Desired, observed: &Observed) ->
 }
 
 fn needs_successor(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     committed: &Membership,
     role: Role,
@@ -66,10 +66,7 @@ fn needs_successor(
     if outgoing(observed, role).any(|id| committed.role(id) != Some(role)) {
         return false;
     }
-    let (count, wanted) = (
-        committed.with_role(role).count(),
-        cluster.role(role).replicas,
-    );
+    let (count, wanted) = (committed.with_role(role).count(), spec.role(role).replicas);
     let is_awaited = |id| !observed.is_outgoing(id) && !observed.ready(id);
     match role {
         // A voter has caught up before it counts.

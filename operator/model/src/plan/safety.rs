@@ -6,7 +6,7 @@ use super::{Reason, Verdict};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, State};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Why a member must stay up for now, or why a change of the membership must wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub enum Unsafe {
 ///
 /// Of three or more voters, the others must form a quorum. An ensemble of one or two voters cannot
 /// keep its quorum: a restart is allowed only while all voters are healthy, and interrupts service.
-/// An observer may go beside others, up to `observers_at_once` in all. Absent ones do not count.
+/// An observer may go beside others, up to `observers_at_once` in all. Excused ones do not count.
 pub fn may_restart(
     observed: &Observed,
     id: ServerId,
@@ -69,7 +69,7 @@ pub fn may_restart(
         .filter(|(other, member)| {
             **other != id && !member.retired && committed.servers.contains_key(other)
         })
-        .filter(|(other, member)| !member.is_absent && !here(**other))
+        .filter(|(other, member)| !member.is_excused && !here(**other))
         .map(|(other, _)| *other)
         .collect();
     let observes = |id: &ServerId| committed.role(*id) == Some(Role::Observer);
@@ -240,22 +240,21 @@ pub fn may_grow(observed: &Observed) -> Result<(), Unsafe> {
 
 /// True if a replacement has left only two voters, or is about to. Neither can be spared until the
 /// third one votes, or until the second has left if the manifest asks for one.
-pub fn lacks_third_voter(cluster: &Cluster, observed: &Observed) -> bool {
-    let leaves =
-        |it: &Member| it.retired || (it.unrecoverable.is_some() && cluster.replace_damaged);
+pub fn lacks_third_voter(spec: &ValidSpec, observed: &Observed) -> bool {
+    let leaves = |it: &Member| it.retired || (it.unrecoverable.is_some() && spec.replace_damaged);
     let stays = |id: &ServerId| !observed.members.get(id).is_some_and(leaves);
     let voters = || observed.known().into_iter().flat_map(Membership::voters);
-    cluster.voters.replicas != 2 && voters().count() > 1 && voters().filter(stays).count() <= 2
+    spec.voters.replicas != 2 && voters().count() > 1 && voters().filter(stays).count() <= 2
 }
 
 /// The policy for the data of a member that has left. The manifest decides, unless no healthy voter
 /// keeps its own data. If servers 1 and 2 have left and the claim of server 3 is being deleted,
 /// theirs will be the last copies.
-pub(super) fn retention(cluster: &Cluster, observed: &Observed, member: &Member) -> Retention {
+pub(super) fn retention(spec: &ValidSpec, observed: &Observed, member: &Member) -> Retention {
     let mut voters = observed.committed.iter().flat_map(|it| it.voters());
     let is_spare = observed.standby().is_some() && confirmed(observed).is_ok();
     match is_spare || voters.any(|id| observed.healthy(id) && observed.keeps_data(id)) {
-        true => cluster.role(member.role).storage.when_scaled_down,
+        true => spec.role(member.role).storage.when_scaled_down,
         false => Retention::Retain,
     }
 }

@@ -69,7 +69,6 @@ impl Step {
             Self::Restart { .. } | Self::RestartObservers { .. } => "RestartMember",
             Self::MoveLeader { .. } => "MoveLeader",
             Self::Resize { .. } => "ResizeMember",
-            Self::Withdraw { .. } => "WithdrawMembers",
             Self::Replace { .. } => "ReplaceMember",
             Self::GrowVolume { .. } => "GrowVolume",
             Self::Render { .. } => "RenderConfig",
@@ -104,7 +103,6 @@ impl Step {
             | Self::Stop { ids }
             | Self::RestartObservers { ids }
             | Self::Render { ids }
-            | Self::Withdraw { ids }
             | Self::Join { ids, .. }
             | Self::Promote { ids, .. }
             | Self::Remove { ids, .. } => match ids.as_slice() {
@@ -177,7 +175,6 @@ impl Step {
             | Self::Render { .. }
             | Self::RestartObservers { .. }
             | Self::Resize { .. }
-            | Self::Withdraw { .. }
             | Self::Certify(_)
             | Self::Recover(_)
             | Self::Seed { .. }
@@ -230,7 +227,6 @@ impl fmt::Display for Step {
             Self::RestartObservers { ids } => write!(f, "restart {}", members(ids)),
             Self::MoveLeader { to } => write!(f, "make member {to} the leader"),
             Self::Resize { id } => write!(f, "resize member {id} in place"),
-            Self::Withdraw { ids } => write!(f, "take {} out of the Services", members(ids)),
             Self::Replace { id, why } => write!(f, "replace member {id}: {why}"),
             Self::GrowVolume { id } => write!(f, "grow the volume of member {id}"),
             Self::Render { ids } => write!(f, "rewrite the configuration of {}", members(ids)),

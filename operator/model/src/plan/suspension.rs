@@ -3,30 +3,28 @@
 use super::{Reason, Step, Verdict, for_all};
 use crate::membership::ServerId;
 use crate::observed::{Instance, Member, Observed};
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::Rollout;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// True if the shipper should run. During a recovery, the seed may need its volume.
-pub fn wants_shipper(cluster: &Cluster, observed: &Observed) -> bool {
-    cluster.backup.is_some()
-        && !suspends(cluster, observed)
-        && observed.recovery.under_way().is_none()
+pub fn wants_shipper(spec: &ValidSpec, observed: &Observed) -> bool {
+    spec.backup.is_some() && !suspends(spec, observed) && observed.recovery.under_way().is_none()
 }
 
 /// True if the members are to stop, or stay stopped. A reconfiguration is finished first. So is the
 /// removal of a voter whose volume would go with its pod.
-pub(crate) fn suspends(cluster: &Cluster, observed: &Observed) -> bool {
+pub(crate) fn suspends(spec: &ValidSpec, observed: &Observed) -> bool {
     let is_doomed = |(id, it): (&ServerId, &Member)| {
         observed.votes(*id) && (it.lost_its_volume() || it.replaced) && needs_stop(it)
     };
-    cluster.suspended && !observed.is_reconfiguring() && !observed.members.iter().any(is_doomed)
+    spec.suspended && !observed.is_reconfiguring() && !observed.members.iter().any(is_doomed)
 }
 
-pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    if !suspends(cluster, observed) {
+pub(super) fn rule(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    if !suspends(spec, observed) {
         return Verdict::Pass;
     }
-    if observed.backup.task.is_ending() && !cluster.paused {
+    if observed.backup.task.is_ending() && !spec.paused {
         return Verdict::Wait(Reason::LastSegment);
     }
     match stop(observed, |_, _| true) {

@@ -5,13 +5,14 @@
 use super::{Reason, Step, Verdict};
 use crate::membership::ServerId;
 use crate::observed::{Instance, Member, Observed};
+use crate::plan::standing::Rollout;
 use crate::stage::TlsStage;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Takes a step for the certificates before anything else. It needs no quorum, and may be what
 /// restores one. After a failure it lets one other step go first.
-pub(super) fn certify(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn certify(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     match &observed.certificates.chore {
         Some(step) if !observed.certificates.has_failed => Verdict::Do(Step::Certify(step.clone())),
         _ => Verdict::Pass,
@@ -21,8 +22,8 @@ pub(super) fn certify(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict 
 /// Moves to the next stage, provided that all members are at the current one or at that one. So no
 /// two of them are ever further apart, even if the manifest turns round halfway. If no member runs,
 /// there is nobody to stay in touch with.
-pub(super) fn shift(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let (stage, target) = (cluster.tls.stage, cluster.tls.target());
+pub(super) fn shift(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let (stage, target) = (spec.tls.stage, spec.tls.target());
     if stage == target {
         return Verdict::Pass;
     }
@@ -30,7 +31,7 @@ pub(super) fn shift(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
     // An absent observer is restarted with the stage that holds when it is back. The members of a
     // standby do not talk to each other.
     let stages = members()
-        .filter(|it| it.may_run() && !it.is_absent && observed.standby().is_none())
+        .filter(|it| it.may_run() && !it.is_excused && observed.standby().is_none())
         .flat_map(|it| &it.stages);
     let stages: Vec<TlsStage> = stages.copied().collect();
     let next = match stages.is_empty() {
@@ -56,7 +57,7 @@ pub(super) fn lacks_certificate(desired: &Desired, observed: &Observed, id: Serv
 }
 
 /// Reports what the certificates wait for. This holds up no other step.
-pub(super) fn rest(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rest(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let awaited = observed.certificates.waits_for.clone();
     awaited.map_or(Verdict::Pass, |it| Verdict::Wait(Reason::Certificates(it)))
 }

@@ -7,23 +7,24 @@
 use std::collections::BTreeMap;
 
 use super::Step;
-use super::canary::{self, is_outdated};
+use super::canary;
 use super::safety::Unsafe;
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::{Rollout, Standing};
+use crate::wanted::valid_spec::ValidSpec;
 
 /// How many observers may be away when this member restarts, itself included.
 pub(super) fn at_once(
-    cluster: &Cluster,
-    desired: &Desired,
+    spec: &ValidSpec,
+    rollout: &Rollout<'_>,
     observed: &Observed,
     id: ServerId,
 ) -> usize {
-    let has_returned = |id| observed.ready(id) && !is_outdated(desired, &observed.members[&id]);
-    match present(observed).any(has_returned) && !canary::is_untried(desired, observed, id) {
-        true => cluster.observers_at_once.of(present(observed).count()),
+    let has_returned = |id| rollout.standing(id) == Some(Standing::Well);
+    match present(observed).any(has_returned) && !canary::is_untried(rollout.desired, observed, id)
+    {
+        true => spec.observers_at_once.of(present(observed).count()),
         false => 1,
     }
 }
@@ -65,5 +66,5 @@ pub(super) fn next(
 fn present(observed: &Observed) -> impl Iterator<Item = ServerId> {
     let listed = |id: &ServerId| observed.in_force().is_some_and(|it| it.role(*id).is_some());
     let observers = observed.with_role(Role::Observer).filter(listed);
-    observers.filter(|id| !observed.is_absent(*id))
+    observers.filter(|id| !observed.is_excused(*id))
 }

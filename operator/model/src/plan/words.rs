@@ -80,7 +80,6 @@ impl Reason {
             Self::Failed(_) => "MemberFailed",
             Self::Starting(_) => "MemberStarting",
             Self::Resizing(_) => "Resizing",
-            Self::NewAddresses(_) | Self::Withdrawing(_) => "Restarting",
             Self::Unsafe {
                 why: Unsafe::NoSpare { .. },
                 ..
@@ -129,14 +128,6 @@ impl fmt::Display for Reason {
             Self::Failed(ids) => write!(f, "{} down; retrying", are(ids)),
             Self::Starting(ids) => write!(f, "waiting for {} to become ready", members(ids)),
             Self::Resizing(ids) => write!(f, "waiting for the kubelet to resize {}", members(ids)),
-            Self::NewAddresses(ids) => write!(
-                f,
-                "waiting for DNS caches to forget the old address of {}",
-                members(ids)
-            ),
-            Self::Withdrawing(ids) => {
-                write!(f, "waiting for {} to leave the Services", members(ids))
-            }
             Self::Unsafe { step, why } => write!(f, "cannot {step} yet: {why}"),
             Self::Deleting(ids) => write!(f, "waiting for the claims of {} to go", members(ids)),
             Self::Backup(ids) => backup_needs(ids).fmt(f),

@@ -7,8 +7,8 @@ use zoo::keys::MIN_OBSERVERS;
 
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The zones with the fewest other voters, in which the pod of this member should be. Empty if any
 /// will do.
@@ -76,13 +76,13 @@ fn by_zone(
 /// observer, as `zoo.cfg` lists them. Empty while observers learn from the leader, and if all
 /// members share a zone.
 pub fn near_servers(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     desired: &Desired,
     observed: &Observed,
 ) -> BTreeMap<String, String> {
     let Some(known) = observed
         .known()
-        .filter(|_| uses_masters(cluster, desired, observed))
+        .filter(|_| uses_masters(spec, desired, observed))
     else {
         return BTreeMap::new();
     };
@@ -107,10 +107,10 @@ pub fn near_servers(
     near.into_iter().map(listed).collect()
 }
 
-fn uses_masters(cluster: &Cluster, desired: &Desired, observed: &Observed) -> bool {
+fn uses_masters(spec: &ValidSpec, desired: &Desired, observed: &Observed) -> bool {
     let key = zoo::keys::find(MIN_OBSERVERS).expect("the key is in the table");
     let least = desired.observer.keys.get(key.name);
     let least = zoo::keys::number(least.map_or(key.default, String::as_str)).unwrap_or_default();
     let are_many = (1..=observed.with_role(Role::Observer).count() as i64).contains(&least);
-    observed.standby().is_none() && (are_many || cluster.observer_port().is_some())
+    observed.standby().is_none() && (are_many || spec.observer_port().is_some())
 }

@@ -10,11 +10,11 @@ use crate::crd::status::Health;
 use crate::observed::Observed;
 use crate::plan::advice::{of_members, of_wait};
 use crate::plan::{Plan, Reason, Step, are, safety};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The advice for a status that has its verdict. It is empty only if that is `Healthy`.
 pub(super) fn collect(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     plan: &Plan,
     status: &ZooKeeperEnsembleStatus,
@@ -55,7 +55,7 @@ pub(super) fn collect(
         all.push(completed(Advice::new(Cause::NoProgress, &stalled.message)));
     }
     all.extend(
-        warnings::advice(cluster, observed)
+        warnings::advice(spec, observed)
             .chain(of_backup(status))
             .chain(sites::advice(&status.sites))
             .map(completed),

@@ -5,10 +5,10 @@ use crate::crd::status::{Finding, MemberStatus};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed};
 use crate::plan::{are, safety};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 pub(super) fn findings(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     status: &ZooKeeperEnsembleStatus,
 ) -> Vec<Finding> {
@@ -23,7 +23,7 @@ pub(super) fn findings(
         .flat_map(|known| known.voters())
         .filter(|id| !observed.healthy(*id))
         .collect();
-    let mut words = match (cluster.voters.replicas, voters) {
+    let mut words = match (spec.voters.replicas, voters) {
         (0, 0) => "this site has no voters".into(),
         _ => format!("{healthy} of {voters} voters are healthy"),
     };
@@ -36,9 +36,9 @@ pub(super) fn findings(
         .with_role(Role::Voter)
         .any(|id| observed.members[&id].trouble.is_some());
     let is_short =
-        voters < cluster.voters.replicas && voters.is_multiple_of(2) && (voters == 2 || is_stuck);
+        voters < spec.voters.replicas && voters.is_multiple_of(2) && (voters == 2 || is_stuck);
     if is_short {
-        words = format!("{words}; the manifest asks for {}", cluster.voters.replicas);
+        words = format!("{words}; the manifest asks for {}", spec.voters.replicas);
     }
     let silent = unreachable(status);
     if !silent.is_empty() {
@@ -55,7 +55,7 @@ pub(super) fn findings(
         Some((reason, why)) => ("Available", false, reason, why),
         None => ("Available", true, "QuorumServes", words.clone()),
     };
-    let degraded = !away.is_empty() || known.is_none() && cluster.voters.replicas > 0 || is_short;
+    let degraded = !away.is_empty() || known.is_none() && spec.voters.replicas > 0 || is_short;
     let full = if degraded {
         "NotEnoughVoters"
     } else {

@@ -15,17 +15,17 @@ use crate::observed::backup::Bucket;
 use crate::observed::{Observed, epoch};
 use crate::plan::suspension::suspends;
 use crate::plan::{Plan, SUSPENDED, Step};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The shipper's report, filled up with what an earlier one knew of the same backup.
 pub(super) fn status(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     plan: &Plan,
     previous: Option<&BackupStatus>,
     now: Now,
 ) -> Option<BackupStatus> {
-    let url = cluster.backup.as_ref()?.url();
+    let url = spec.backup.as_ref()?.url();
     let shipper = observed.backup.shipper.clone().unwrap_or_default();
     let (previous, is_empty) = (
         previous.filter(|it| it.url == url),
@@ -33,7 +33,7 @@ pub(super) fn status(
     );
     let before = previous.filter(|_| !is_empty).cloned().unwrap_or_default();
     let begins = matches!(plan.next, Some(Step::Bootstrap { .. }));
-    let finds_none = begins && is_empty && cluster.restore.is_some();
+    let finds_none = begins && is_empty && spec.restore.is_some();
     // The status drops fractions of a second, and both ends must stay within the range.
     let oldest = shipper
         .oldest
@@ -81,16 +81,16 @@ pub(super) fn status(
 }
 
 pub(super) fn backed_up(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     status: Option<&BackupStatus>,
     previous: &ZooKeeperEnsembleStatus,
     now: Now,
 ) -> Option<Finding> {
-    let interval_s = cluster.backup.as_ref()?.interval.as_secs() as i64;
+    let interval_s = spec.backup.as_ref()?.interval.as_secs() as i64;
     let until = status?.checked_at.as_ref();
     let until = until.filter(|_| is_of_this_history(observed, status, previous));
-    if suspends(cluster, observed) {
+    if suspends(spec, observed) {
         return Some(suspended(observed, previous, now));
     }
     let shipper = observed.backup.shipper.as_ref();
@@ -180,11 +180,11 @@ fn suspended(observed: &Observed, previous: &ZooKeeperEnsembleStatus, now: Now) 
 
 /// Says that the ensemble has other data than `spec.restore` asks for.
 pub(super) fn not_restored(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     status: &ZooKeeperEnsembleStatus,
     now: Now,
 ) -> Option<Finding> {
-    let restore = cluster.restore.as_ref()?;
+    let restore = spec.restore.as_ref()?;
     // A lost quorum may be recovered with `until`.
     if status.recovery.is_some() || status.initial.is_none() || !status.copies.is_empty() {
         return None;

@@ -16,8 +16,8 @@ use crate::plan::safety::{self, Unsafe};
 use crate::plan::standby::site::HAS_OWN_HISTORY;
 use crate::plan::suspension::suspends;
 use crate::plan::{Plan, QUORUM_LOST, Reason, SUSPENDED, Step};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The status of an ensemble that cannot be managed: its spec is invalid (`InvalidSpec`), or its
 /// objects contradict each other (`Contradiction`). The record of the members is kept. Nobody
@@ -129,7 +129,7 @@ pub(super) fn dated(
 
 /// All conditions.
 pub(super) fn facts(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     desired: &Desired,
     observed: &Observed,
     plan: &Plan,
@@ -138,13 +138,13 @@ pub(super) fn facts(
     now: Now,
 ) -> Vec<Finding> {
     let stalled = stalled(observed, plan, status, previous, now);
-    let is_lost = is_quorum_lost(cluster, observed) && plan.waiting != Some(Reason::AllLost);
-    let halt = halt(cluster, observed, plan);
+    let is_lost = is_quorum_lost(spec, observed) && plan.waiting != Some(Reason::AllLost);
+    let halt = halt(spec, observed, plan);
     let stalled = (is_lost && halt.is_none())
         .then_some(QUORUM_LOST)
         .or(stalled);
     let mut facts = progress(observed, plan, status, stalled);
-    facts.extend(availability::findings(cluster, observed, status));
+    facts.extend(availability::findings(spec, observed, status));
     for (kind, holds, reason, _) in &mut facts {
         if let ("Ready" | "Reconciling", _) | ("Available", false) | ("Degraded", true) =
             (*kind, *holds)
@@ -161,15 +161,15 @@ pub(super) fn facts(
 }
 
 /// The reason why the operator itself keeps all members from running, if it does.
-pub(super) fn halt(cluster: &Cluster, observed: &Observed, plan: &Plan) -> Option<&'static str> {
+pub(super) fn halt(spec: &ValidSpec, observed: &Observed, plan: &Plan) -> Option<&'static str> {
     let recovers =
         observed.recovery.under_way().is_some() || matches!(plan.next, Some(Step::Recover(_)));
     match plan.waiting {
         Some(Reason::Paused(_)) => None,
         Some(Reason::Suspended) => Some(SUSPENDED),
-        _ if observed.must_not_lead(cluster.follow.as_ref()) => Some(HAS_OWN_HISTORY),
+        _ if observed.must_not_lead(spec.follow.as_ref()) => Some(HAS_OWN_HISTORY),
         _ if recovers => Some("Recovering"),
-        _ => suspends(cluster, observed).then_some("Suspending"),
+        _ => suspends(spec, observed).then_some("Suspending"),
     }
 }
 
@@ -259,7 +259,7 @@ fn reason_of_step(step: &Step, observed: &Observed) -> &'static str {
         | Step::Retire { .. } => "Scaling",
         Step::Certify(_) if !observed.was_led() => "Bootstrapping",
         Step::Certify(_) => "UpdatingCertificates",
-        Step::RestartObservers { .. } | Step::Shift(_) | Step::Withdraw { .. } => "Restarting",
+        Step::RestartObservers { .. } | Step::Shift(_) => "Restarting",
         Step::MoveLeader { .. } => "MovingLeader",
         Step::Resize { .. } => "Resizing",
         Step::Seat(_) => "TakingOver",

@@ -20,7 +20,7 @@ use crate::crd::leader_changes::{Cause, LeaderChange, LeaderChanges};
 use crate::membership::ServerId;
 use crate::observed::{Disruption, Instance, Observed, TroubleKind, epoch};
 use crate::plan::{Plan, Step};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Tells if this process has watched an ensemble without a break since it last saw a leader. A new
 /// one has not.
@@ -50,7 +50,7 @@ impl LastPass {
 
 /// The leader changes up to this pass.
 pub(super) fn leader_changes(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     plan: &Plan,
     previous: &ZooKeeperEnsembleStatus,
@@ -85,7 +85,7 @@ pub(super) fn leader_changes(
     } else {
         changes.leaderless_since.get_or_insert(MicroTime(now));
     }
-    if halt(cluster, observed, plan).is_some() {
+    if halt(spec, observed, plan).is_some() {
         expected = Certain(Restart);
     }
     expected.write(&mut changes, epoch);

@@ -27,8 +27,8 @@ use crate::plan::recovery::copies::copies;
 use crate::plan::recovery::status as recovery;
 use crate::plan::standby::status as standby;
 use crate::plan::{Plan, Reason, Step, is_proven, observers_before_update};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 use crate::wanted::working::Working;
 
 pub use backup::NOT_RESTORED;
@@ -44,7 +44,7 @@ pub type Now = Timestamp;
 
 /// Computes the new status. The previous one supplies times and counters.
 pub fn compute(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     desired: &Desired,
     observed: &Observed,
     plan: &Plan,
@@ -55,7 +55,7 @@ pub fn compute(
     let now_epoch = observed.leader_zxid().map(|zxid| epoch(zxid) as i64);
     let member = |(&id, it)| member_status(desired, observed, previous, id, it);
     let mut status = ZooKeeperEnsembleStatus {
-        observed_generation: cluster.generation,
+        observed_generation: spec.generation,
         observed_at: Some(Time(now)),
         summary: Summary::default(),
         advice: Vec::new(),
@@ -66,7 +66,7 @@ pub fn compute(
         members: observed.members.iter().map(member).collect(),
         leader: observed.leader().map(|id| id.0),
         epoch: now_epoch.or(previous.epoch),
-        leader_changes: leader_changes::leader_changes(cluster, observed, plan, previous, now),
+        leader_changes: leader_changes::leader_changes(spec, observed, plan, previous, now),
         initial: initial(observed, plan, previous),
         membership: observed
             .committed
@@ -74,7 +74,7 @@ pub fn compute(
             .map(recorded)
             .or_else(|| previous.membership.clone()),
         accepted_spec: previous.accepted_spec.clone(),
-        working_template: working_template(cluster, desired, observed)
+        working_template: working_template(spec, desired, observed)
             .or_else(|| previous.working_template.clone()),
         claims_of: observed.claims_of.clone(),
         config_version: config_version(observed),
@@ -84,56 +84,56 @@ pub fn compute(
         observers_replicas: observed.with_role(Role::Observer).count() as i32,
         observers_selector: Some(format!(
             "zookeeper.ensemble.dev/ensemble={},zookeeper.ensemble.dev/role=observer",
-            cluster.name
+            spec.name
         )),
         connect_string: observed.connect_string(),
-        tls: tls(cluster, observed, plan),
-        backup: backup::status(cluster, observed, plan, previous.backup.as_ref(), now),
+        tls: tls(spec, observed, plan),
+        backup: backup::status(spec, observed, plan, previous.backup.as_ref(), now),
         rebalance: previous.rebalance.clone(),
         follow: None,
-        sites: sites::status(cluster, observed, now),
-        copies: copies(cluster, observed),
+        sites: sites::status(spec, observed, now),
+        copies: copies(spec, observed),
         recovery: previous.recovery.clone(),
         spent_consent: None,
         updating: observed.turn == UpdateSlot::Ours,
         keeper: previous.keeper.clone(),
         operation: operation(observed, plan, previous, now),
-        progress: stall::progress(cluster, plan, previous, now),
+        progress: stall::progress(spec, plan, previous, now),
         plan: plan_status(plan, trouble),
     };
-    recovery::record(cluster, observed, plan, &mut status);
-    standby::record(cluster, observed, plan, &mut status);
-    let facts = findings(cluster, desired, observed, plan, (&status, previous), now);
+    recovery::record(spec, observed, plan, &mut status);
+    standby::record(spec, observed, plan, &mut status);
+    let facts = findings(spec, desired, observed, plan, (&status, previous), now);
     status.conditions = conditions::dated(facts, &status, previous, now);
-    status.summary = summary::summary(cluster, observed, &status, &previous.summary);
-    status.advice = advice::collect(cluster, observed, plan, &status);
+    status.summary = summary::summary(spec, observed, &status, &previous.summary);
+    status.advice = advice::collect(spec, observed, plan, &status);
     status
 }
 
 /// The conditions that a status calls for, without their dates.
 fn findings(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     desired: &Desired,
     observed: &Observed,
     plan: &Plan,
     (status, previous): (&ZooKeeperEnsembleStatus, &ZooKeeperEnsembleStatus),
     now: Now,
 ) -> Vec<Finding> {
-    let mut facts = conditions::facts(cluster, desired, observed, plan, status, previous, now);
-    facts.extend(warnings::warnings(cluster, observed));
+    let mut facts = conditions::facts(spec, desired, observed, plan, status, previous, now);
+    facts.extend(warnings::warnings(spec, observed));
     let shipped = status.backup.as_ref();
-    facts.extend(backup::backed_up(cluster, observed, shipped, previous, now));
-    facts.extend(backup::not_restored(cluster, status, now));
-    facts.extend(recovery::refused(cluster, observed, status));
-    standby::amend(cluster, observed, &mut facts);
+    facts.extend(backup::backed_up(spec, observed, shipped, previous, now));
+    facts.extend(backup::not_restored(spec, status, now));
+    facts.extend(recovery::refused(spec, observed, status));
+    standby::amend(spec, observed, &mut facts);
     sites::amend(observed, &status.sites, &mut facts);
     facts
 }
 
 /// The record of the current template, once pods have proved it.
-fn working_template(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Option<String> {
+fn working_template(spec: &ValidSpec, desired: &Desired, observed: &Observed) -> Option<String> {
     let has_pods = observed.members.values().any(|it| it.pod.name.is_some());
-    (has_pods && is_proven(desired, observed)).then(|| Working::record(cluster))
+    (has_pods && is_proven(desired, observed)).then(|| Working::record(spec))
 }
 
 fn config_version(observed: &Observed) -> Option<String> {
@@ -251,8 +251,8 @@ fn initial(
 }
 
 /// The state of TLS. The next stage is recorded here before any member is started with it.
-fn tls(cluster: &Cluster, observed: &Observed, plan: &Plan) -> Option<TlsStatus> {
-    let (tls, certificates) = (&cluster.tls, &observed.certificates);
+fn tls(spec: &ValidSpec, observed: &Observed, plan: &Plan) -> Option<TlsStatus> {
+    let (tls, certificates) = (&spec.tls, &observed.certificates);
     let stage = match plan.next {
         Some(Step::Shift(next)) => next,
         _ => tls.stage,

@@ -16,18 +16,13 @@ use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::sites::{Home, SiteSpec, SiteState, SiteStatus, ids_text};
 use crate::crd::status::Finding;
 use crate::observed::Observed;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The sites of a home, or a site itself.
-pub(super) fn status(cluster: &Cluster, observed: &Observed, now: Now) -> Vec<SiteStatus> {
+pub(super) fn status(spec: &ValidSpec, observed: &Observed, now: Now) -> Vec<SiteStatus> {
     match observed.home() {
-        Some(home) => vec![at_site(cluster, observed, home, now)],
-        None => Vec::from_iter(
-            cluster
-                .sites
-                .iter()
-                .map(|it| at_home(cluster, observed, it, now)),
-        ),
+        Some(home) => vec![at_site(spec, observed, home, now)],
+        None => Vec::from_iter(spec.sites.iter().map(|it| at_home(spec, observed, it, now))),
     }
 }
 
@@ -108,8 +103,8 @@ impl Reading {
     fn second_hand(mut progress: Progress, age_ms: u64) -> Self {
         let age = Duration::from_millis(age_ms);
         progress.behind_ms = progress.behind_ms.saturating_add(age_ms);
-        if age > TIME_LIMIT && progress.state.is_some_and(|it| it != MemberState::Leaving) {
-            progress.state = Some(MemberState::CutOff);
+        if age > TIME_LIMIT && progress.state != MemberState::Leaving {
+            progress.state = MemberState::CutOff;
         }
         Self { age, progress }
     }
@@ -118,22 +113,22 @@ impl Reading {
     fn is_outdated(&self) -> bool {
         let is_old = Duration::from_millis(self.progress.behind_ms) > TIME_LIMIT;
         match self.progress.state {
-            Some(MemberState::Refusing) => true,
-            Some(MemberState::InSync | MemberState::Behind | MemberState::CutOff) => is_old,
-            Some(MemberState::Joining | MemberState::Leaving) | None => false,
+            MemberState::Refusing => true,
+            MemberState::InSync | MemberState::Behind | MemberState::CutOff => is_old,
+            MemberState::Joining | MemberState::Leaving => false,
         }
     }
 }
 
-fn at_home(cluster: &Cluster, observed: &Observed, site: &SiteSpec, now: Now) -> SiteStatus {
+fn at_home(spec: &ValidSpec, observed: &Observed, site: &SiteSpec, now: Now) -> SiteStatus {
     let visits = last_visits(observed, &site.name);
     let reading = |visit: &&Visit| Reading::second_hand(visit.hello.progress, visit.age_ms);
     let before = observed.sites.record(&site.name);
     let mut status = SiteStatus {
         name: site.name.clone(),
-        secret_name: site.secret_name(&cluster.name),
+        secret_name: site.secret_name(&spec.name),
         address: observed.sites.address_of_edition(site),
-        ids: cluster.site_ids.get(&site.name).map(ids_text),
+        ids: spec.site_ids.get(&site.name).map(ids_text),
         ..measured(before, &Vec::from_iter(visits.iter().map(reading)), now)
     };
     let wanted = observed.admission(&site.name).map(|it| &it.edition);
@@ -145,14 +140,14 @@ fn at_home(cluster: &Cluster, observed: &Observed, site: &SiteSpec, now: Now) ->
         .max_by_key(|it| Some(*it) != wanted);
     status.edition = oldest.cloned().or(status.edition);
     let is_outdated = status.edition.is_some() && status.edition.as_ref() != wanted;
-    let ids = cluster.site_ids.get(&site.name);
+    let ids = spec.site_ids.get(&site.name);
     let has_new_id = |it: &&Visit| ids.is_some_and(|ids| ids.contains(&it.hello.id));
     let has_moved =
         status.state == SiteState::InSync && !is_outdated && current.clone().all(has_new_id);
-    let former = cluster.former_ids_of(&site.name).filter(|_| !has_moved);
+    let former = spec.former_ids_of(&site.name).filter(|_| !has_moved);
     status.former_ids = former.map(ids_text).collect();
     let (state, words) = match status.state {
-        _ if cluster.suspended => (SiteState::Waiting, "home is suspended"),
+        _ if spec.suspended => (SiteState::Waiting, "home is suspended"),
         _ if status.ids.is_none() => (SiteState::Waiting, NO_IDS),
         _ if status.address.is_none() => (SiteState::Waiting, NO_ADDRESS),
         SiteState::Waiting => (
@@ -182,7 +177,7 @@ fn last_visits<'a>(observed: &'a Observed, site: &str) -> Vec<&'a Visit> {
     newest.into_values().collect()
 }
 
-fn at_site(cluster: &Cluster, observed: &Observed, home: &Home, now: Now) -> SiteStatus {
+fn at_site(spec: &ValidSpec, observed: &Observed, home: &Home, now: Now) -> SiteStatus {
     let contacts = observed.home_contacts();
     let reading = |it: HomeContact| Reading {
         age: it.age_ms.map_or(Duration::MAX, Duration::from_millis),
@@ -206,10 +201,10 @@ fn at_site(cluster: &Cluster, observed: &Observed, home: &Home, now: Now) -> Sit
         ..measured(before.as_ref(), &readings, now)
     };
     let has = |reception| contacts.clone().any(|it| it.reply.reception == reception);
-    let ids = observed.ids_for_members(cluster.follow.as_ref());
+    let ids = observed.ids_for_members(spec.follow.as_ref());
     let has_admitted_id = observed.members.keys().any(|id| ids.contains(&id.0));
-    let is_idle = cluster.suspended || cluster.voters.replicas + cluster.observers.replicas == 0;
-    let (state, words) = match (status.state, &cluster.secret_problem) {
+    let is_idle = spec.suspended || spec.voters.replicas + spec.observers.replicas == 0;
+    let (state, words) = match (status.state, &spec.secret_problem) {
         _ if is_idle => (SiteState::Waiting, "no member is meant to run"),
         _ if has(Reception::Refused) && !has_admitted_id => (SiteState::NotFollowing, OTHER_IDS),
         _ if has(Reception::Refused) => (SiteState::NeedsSecret, REFUSED),
@@ -245,7 +240,7 @@ fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> Site
         .max();
     // Servers forget at a restart, and the record is only written now and then.
     let is_unknown = readings.is_empty() && last_contact >= ago(TIME_LIMIT + RECORD_AGE).map(Time);
-    let refuses = current().any(|it| it.state == Some(MemberState::Refusing));
+    let refuses = current().any(|it| it.state == MemberState::Refusing);
     let has_outdated = readings.iter().any(Reading::is_outdated);
     let (state, words) = match behind {
         _ if last_contact.is_none() => (SiteState::Waiting, "it has not reached home yet"),
@@ -313,7 +308,7 @@ mod tests {
                 serves: state == InSync,
                 lag: 0,
                 behind_ms: 0,
-                state: Some(state),
+                state,
             };
             let after = |ms| Reading::second_hand(progress, ms).is_outdated();
             assert_eq!((after(1000), after(16_000)), (false, is_outdated));

@@ -14,11 +14,11 @@ use crate::plan::safety::Unsafe;
 use crate::plan::standby::site::SiteWait;
 use crate::plan::take_over::SeatWait;
 use crate::plan::{Plan, Reason, Step};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Notes the plan's step, unless it is one of the last few again.
 pub(super) fn progress(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     plan: &Plan,
     previous: &ZooKeeperEnsembleStatus,
     now: Now,
@@ -30,7 +30,7 @@ pub(super) fn progress(
     let before = previous
         .progress
         .clone()
-        .filter(|_| previous.observed_generation == cluster.generation);
+        .filter(|_| previous.observed_generation == spec.generation);
     let mut progress = before.unwrap_or(ProgressStatus {
         steps: Vec::new(),
         at: Time(now),

@@ -12,11 +12,11 @@ use crate::plan::safety::healthy_voters;
 use crate::plan::standby::site::HAS_OWN_HISTORY;
 use crate::plan::take_over::status::{KEPT, OLD_STATEFUL_SET};
 use crate::plan::{QUORUM_LOST, SUSPENDED};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Sums up a status that has its conditions.
 pub(super) fn summary(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     status: &ZooKeeperEnsembleStatus,
     previous: &Summary,
@@ -26,8 +26,8 @@ pub(super) fn summary(
         .filter_map(|it| it.answer.as_ref()?.version.as_deref())
         .collect();
     let figures = Summary {
-        voters: format!("{}/{}", healthy_voters(observed), cluster.voters.replicas),
-        observers: format!("{}/{}", status.ready_observers, cluster.observers.replicas),
+        voters: format!("{}/{}", healthy_voters(observed), spec.voters.replicas),
+        observers: format!("{}/{}", status.ready_observers, spec.observers.replicas),
         observers_overview: super::observers::overview(&status.members),
         sites: super::sites::column(&status.sites),
         leader: status.leader,

@@ -12,9 +12,9 @@ use crate::membership::ServerId;
 use crate::observed::{Observed, Resize};
 use crate::plan::take_over::status::{KEPT, left_behind};
 use crate::plan::{are, leader, rebalance, zones};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
-pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Finding> {
+pub(super) fn warnings(spec: &ValidSpec, observed: &Observed) -> impl Iterator<Item = Finding> {
     let words = |advice: Option<Advice>| advice.map(|it| it.message);
     let all = [
         (
@@ -34,13 +34,9 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
             } else {
                 TOO_FEW_ZONES
             },
-            words(crowded_zone(cluster, observed)),
+            words(crowded_zone(spec, observed)),
         ),
-        (
-            "ObserversIdle",
-            "NoClients",
-            idle_observers(cluster, observed),
-        ),
+        ("ObserversIdle", "NoClients", idle_observers(spec, observed)),
         (
             "MemoryUnlimited",
             "NoMemoryLimit",
@@ -54,18 +50,14 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
         (
             "Ephemeral",
             "NoVolumes",
-            cluster
-                .voters
-                .storage
-                .ephemeral
-                .then(|| EPHEMERAL_RISK.into()),
+            spec.voters.storage.ephemeral.then(|| EPHEMERAL_RISK.into()),
         ),
     ];
-    let refusal = leader::refusal(cluster, observed);
+    let refusal = leader::refusal(spec, observed);
     all.into_iter()
         .filter_map(|(kind, reason, words)| Some((kind, true, reason, words?)))
         .chain(refusal.map(|(reason, words)| ("LeaderNotMoved", true, reason, words)))
-        .chain(memory_pressure(cluster, observed).map(|it| {
+        .chain(memory_pressure(spec, observed).map(|it| {
             let reason = if it.cause == Cause::MemoryFull {
                 MEMORY_FULL
             } else {
@@ -77,14 +69,14 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
 }
 
 /// The advice of those warnings that count for the verdict.
-pub(super) fn advice(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Advice> {
+pub(super) fn advice(spec: &ValidSpec, observed: &Observed) -> impl Iterator<Item = Advice> {
     let old_servers = left_behind(&observed.seats).filter(|(_, _, reason, _)| *reason != KEPT);
     [
-        memory_pressure(cluster, observed),
+        memory_pressure(spec, observed),
         expansion(observed),
         old_servers.map(|(.., words)| Advice::new(Cause::OldServers, words)),
         crowded_node(observed),
-        crowded_zone(cluster, observed).filter(Advice::needs_action),
+        crowded_zone(spec, observed).filter(Advice::needs_action),
     ]
     .into_iter()
     .flatten()
@@ -97,7 +89,7 @@ fn expansion(observed: &Observed) -> Option<Advice> {
 
 /// Names the fullest member, or a voter that is full: only those stop writes. The message has no
 /// size, which would change at each pass.
-fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
+fn memory_pressure(spec: &ValidSpec, observed: &Observed) -> Option<Advice> {
     let is_voter = |id| {
         observed
             .known()
@@ -126,9 +118,9 @@ fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
         ),
         false => (Cause::MemoryFillingUp, "the data takes over 80 %"),
     };
-    let Cluster {
+    let ValidSpec {
         name, namespace, ..
-    } = cluster;
+    } = spec;
     let finding = format!(
         "{state} of the {} MiB that member {id} has for it",
         fill.limit >> 20
@@ -150,7 +142,7 @@ fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
 fn awaits_rollout(observed: &Observed) -> bool {
     let members = || observed.members.iter().filter(|(_, it)| it.keeps_data());
     observed.edited_fields.iter().any(|it| *it != "resources")
-        && members().any(|(_, it)| !it.serves() && !it.is_absent)
+        && members().any(|(_, it)| !it.serves() && !it.is_excused)
         && members().any(|(id, it)| {
             observed.votes(*id) && it.serves() && it.pod.resize == Resize::Impossible
         })
@@ -185,9 +177,9 @@ fn without_attributes(observed: &Observed) -> Option<String> {
     })
 }
 
-fn idle_observers(cluster: &Cluster, observed: &Observed) -> Option<String> {
+fn idle_observers(spec: &ValidSpec, observed: &Observed) -> Option<String> {
     let ids = Some(rebalance::idle_observers(observed)).filter(|it| !it.is_empty())?;
-    let fix = match cluster.rebalance {
+    let fix = match spec.rebalance {
         None => {
             "clients stay where they are, so set `rebalance: {}` in the spec, or run `zke rebalance`"
         }
@@ -230,7 +222,7 @@ fn crowded_node(observed: &Observed) -> Option<Advice> {
 
 /// Names a zone without which there is no quorum, and the voter to move. A volume stays in its
 /// zone, so it has to go.
-fn crowded_zone(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
+fn crowded_zone(spec: &ValidSpec, observed: &Observed) -> Option<Advice> {
     let (zone, ids) = zones::crowded(observed)?;
     if !zones::are_enough(observed) {
         let finding = format!(
@@ -241,9 +233,9 @@ fn crowded_zone(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
         return Some(Advice::new(Cause::VotersShareZone, finding));
     }
     let id = ids.iter().rfind(|id| observed.leader() != Some(**id))?;
-    let Cluster {
+    let ValidSpec {
         name, namespace, ..
-    } = cluster;
+    } = spec;
     let finding = format!(
         "{} in zone {zone}, and there is no quorum without them",
         are(&ids)

@@ -1,4 +1,4 @@
-//! `Cluster` → what the members of each role should run with. Pure.
+//! `ValidSpec` → what the members of each role should run with. Pure.
 //!
 //! A template holds what all members of a role share, and its hash tells whether a running member
 //! is up to date. [`crate::wanted::render`] adds what differs between members (ports, folders) and
@@ -14,7 +14,7 @@ use sha1::{Digest, Sha1};
 
 use crate::membership::Role;
 use crate::stage::TlsStage;
-use crate::wanted::cluster::{Cluster, RoleSpec};
+use crate::wanted::valid_spec::{RoleSpec, ValidSpec};
 
 /// The templates of both roles.
 #[derive(Clone, Debug, PartialEq)]
@@ -83,15 +83,15 @@ impl Template {
 }
 
 /// Computes the templates.
-pub fn desired(cluster: &Cluster) -> Desired {
+pub fn desired(spec: &ValidSpec) -> Desired {
     Desired {
-        voter: template(cluster, Role::Voter),
-        observer: template(cluster, Role::Observer),
+        voter: template(spec, Role::Voter),
+        observer: template(spec, Role::Observer),
     }
 }
 
-fn template(cluster: &Cluster, role: Role) -> Template {
-    let spec = cluster.role(role);
+fn template(valid_spec: &ValidSpec, role: Role) -> Template {
+    let spec = valid_spec.role(role);
     let mut keys: BTreeMap<String, String> = DEFAULTS
         .iter()
         .map(|(key, value)| ((*key).into(), (*value).into()))
@@ -103,9 +103,9 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         keys.remove("syncEnabled");
         keys.remove("observer.syncEnabled");
     }
-    keys.extend(cluster.mixed_keys());
+    keys.extend(valid_spec.mixed_keys());
     add_own_words(&mut keys);
-    keys.extend(cluster.sasl.as_ref().map(|_| super::sasl::setting()));
+    keys.extend(valid_spec.sasl.as_ref().map(|_| super::sasl::setting()));
     if keys["admin.enableServer"].eq_ignore_ascii_case("true") {
         // The AdminServer has no TLS here, and these commands are open to everybody while `/` has
         // its first ACL.
@@ -114,17 +114,17 @@ fn template(cluster: &Cluster, role: Role) -> Template {
             keys.entry(key).or_insert("false".into());
         }
     }
-    let tls_keys = cluster.tls.keys();
+    let tls_keys = valid_spec.tls.keys();
     keys.extend(
         tls_keys
             .iter()
             .map(|(key, value)| ((*key).into(), (*value).into())),
     );
-    let (hash, manifest_hash) = hashes(cluster, role, &keys, spec.resources.as_ref());
-    let (shape_hash, _) = hashes(cluster, role, &keys, None);
+    let (hash, manifest_hash) = hashes(valid_spec, role, &keys, spec.resources.as_ref());
+    let (shape_hash, _) = hashes(valid_spec, role, &keys, None);
     Template {
         keys,
-        stage: cluster.tls.stage,
+        stage: valid_spec.tls.stage,
         hash,
         manifest_hash,
         shape_hash,
@@ -133,7 +133,7 @@ fn template(cluster: &Cluster, role: Role) -> Template {
 
 /// [`Template::hash`] and [`Template::manifest_hash`].
 fn hashes(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     role: Role,
     keys: &BTreeMap<String, String>,
     resources: Option<&ResourceRequirements>,
@@ -144,7 +144,7 @@ fn hashes(
         mut pod,
         overrides,
         ..
-    } = cluster.role(role).clone();
+    } = spec.role(role).clone();
     let (config, keys) = (
         super::live::restarting(&config),
         &super::live::restarting(keys),
@@ -154,8 +154,8 @@ fn hashes(
     pod.tolerations = None;
     let manifest = (
         &config,
-        &cluster.image,
-        &cluster.restarted_at,
+        &spec.image,
+        &spec.restarted_at,
         resources,
         &pod,
         &overrides,
@@ -163,30 +163,30 @@ fn hashes(
     let restart = (
         TEMPLATE_VERSION,
         keys,
-        cluster.image.as_ref().or(cluster.release_image.as_ref()),
-        &cluster.restarted_at,
+        spec.image.as_ref().or(spec.release_image.as_ref()),
+        &spec.restarted_at,
         resources,
         &pod,
         &overrides,
     );
     // Without TLS both hashes are those of releases that had none, so that an upgrade restarts
     // nobody.
-    let stage = cluster.tls.stage;
+    let stage = spec.tls.stage;
     let (hash, manifest_hash) = match stage.has_tls() {
         true => (
             hash_of(&(restart, stage)),
-            hash_of(&(manifest, stage, cluster.tls.keys())),
+            hash_of(&(manifest, stage, spec.tls.keys())),
         ),
         false => (hash_of(&restart), hash_of(&manifest)),
     };
     [hash, manifest_hash]
-        .map(|it| with_sessions(cluster, with_sasl(cluster, it)))
+        .map(|it| with_sessions(spec, with_sasl(spec, it)))
         .into()
 }
 
 /// Another Secret or principal needs a restart, though no key changes.
-fn with_sasl(cluster: &Cluster, hash: String) -> String {
-    match &cluster.sasl {
+fn with_sasl(spec: &ValidSpec, hash: String) -> String {
+    match &spec.sasl {
         Some(sasl) => hash_of(&(hash, sasl)),
         None => hash,
     }
@@ -194,12 +194,8 @@ fn with_sasl(cluster: &Cluster, hash: String) -> String {
 
 /// A member reads the session secret when it starts. With another one than its home's, it would
 /// tell the clients that move to it that their sessions have expired.
-fn with_sessions(cluster: &Cluster, hash: String) -> String {
-    match cluster
-        .home
-        .as_ref()
-        .and_then(|it| it.session_hash.as_ref())
-    {
+fn with_sessions(spec: &ValidSpec, hash: String) -> String {
+    match spec.home.as_ref().and_then(|it| it.session_hash.as_ref()) {
         Some(secret) => hash_of(&(hash, secret)),
         None => hash,
     }

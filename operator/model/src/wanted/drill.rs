@@ -4,7 +4,7 @@
 
 use serde_json::json;
 
-use super::cluster::{Cluster, NAME_MAX};
+use super::valid_spec::{NAME_MAX, ValidSpec};
 use crate::crd::ZooKeeperEnsemble;
 
 /// The name of an ensemble's copy. It is always the same, so only one drill runs at a time.
@@ -18,11 +18,11 @@ pub fn name(source: &str) -> String {
 /// `source`.
 pub fn copy(
     source: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    valid_spec: &ValidSpec,
     url: &str,
     zxid: &str,
 ) -> ZooKeeperEnsemble {
-    let (voters, backup) = (&cluster.voters, cluster.backup.as_ref());
+    let (voters, backup) = (&valid_spec.voters, valid_spec.backup.as_ref());
     let (pod, login) = (&voters.pod, backup.map(|it| it.login()).unwrap_or_default());
     let mut config = voters.config.clone();
     config.retain(|key, _| KEYS.contains(&key.as_str()));
@@ -35,8 +35,8 @@ pub fn copy(
     (storage["whenDeleted"], storage["ephemeral"]) = ("Delete".into(), false.into());
     let spec = json!({
         "voters": {"replicas": 1},
-        "labels": cluster.labels,
-        "annotations": cluster.annotations,
+        "labels": valid_spec.labels,
+        "annotations": valid_spec.annotations,
         "image": source.spec.image,
         "imagePullPolicy": source.spec.image_pull_policy,
         "imagePullSecrets": source.spec.image_pull_secrets,
@@ -65,7 +65,7 @@ pub fn copy(
         },
     });
     let spec = serde_json::from_value(spec).expect("its parts come from a spec");
-    ZooKeeperEnsemble::new(&name(&cluster.name), spec)
+    ZooKeeperEnsemble::new(&name(&valid_spec.name), spec)
 }
 
 /// The keys that decide which data a server takes, and how long a restore waits for old sessions.

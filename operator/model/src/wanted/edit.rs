@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::cluster::Cluster;
+use super::valid_spec::ValidSpec;
 use crate::membership::Role;
 
 /// The difference between two manifests.
@@ -25,7 +25,7 @@ pub struct Edit {
 
 impl Edit {
     /// `None` if there is nothing to refuse.
-    pub fn between(before: &Cluster, after: &Cluster) -> Option<Self> {
+    pub fn between(before: &ValidSpec, after: &ValidSpec) -> Option<Self> {
         let mut edit = Self::default();
         for role in [Role::Voter, Role::Observer] {
             let [old, new] = [before, after].map(|it| fields(it, role));
@@ -45,13 +45,13 @@ impl Edit {
     }
 }
 
-fn fields(cluster: &Cluster, role: Role) -> Vec<(String, Value)> {
-    let spec = cluster.role(role);
+fn fields(valid_spec: &ValidSpec, role: Role) -> Vec<(String, Value)> {
+    let spec = valid_spec.role(role);
     let storage = &spec.storage;
     let plain = [
-        ("labels", json!(cluster.labels)),
-        ("annotations", json!(cluster.annotations)),
-        ("image", json!(cluster.image)),
+        ("labels", json!(valid_spec.labels)),
+        ("annotations", json!(valid_spec.annotations)),
+        ("image", json!(valid_spec.image)),
         ("resources", json!(spec.resources)),
         ("pod.overrides", json!(spec.overrides)),
         (

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use zoo::keys::{LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 use zoo::site::SITES;
 
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The keys of a member's template.
 type Keys = BTreeMap<String, String>;
@@ -17,7 +17,7 @@ type Keys = BTreeMap<String, String>;
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     /// Its ensemble.
-    pub cluster: &'a Cluster,
+    pub spec: &'a ValidSpec,
     /// The zone of its pod, which has none while it is made again.
     pub zone: Option<&'a str>,
     /// For an observer: the observer masters in that zone.
@@ -79,10 +79,9 @@ const KEYS: [(&str, Source); 5] = [
 /// In a take-over, the addresses of all the old pods die, and a client may spend its timeout on
 /// each round over them.
 fn session_grace(facts: &Facts<'_>) -> Option<String> {
-    let cluster = facts.cluster;
-    cluster
-        .take_over_phase()
-        .map(|_| cluster.voters.replicas.to_string())
+    let spec = facts.spec;
+    spec.take_over_phase()
+        .map(|_| spec.voters.replicas.to_string())
 }
 
 /// Only ClickHouse can ask for it.

@@ -5,7 +5,7 @@
 
 use k8s_openapi::api::core::v1::ResourceRequirements;
 
-use super::cluster::{Cluster, RoleSpec};
+use super::valid_spec::{RoleSpec, ValidSpec};
 use super::validate::{Problem, bytes};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::Role;
@@ -23,13 +23,13 @@ impl Limit {
     /// Checks an edit. Only a lowered limit is refused, so that a full ensemble can be changed.
     pub fn check_edit(
         self,
-        before: &Cluster,
-        cluster: &Cluster,
+        before: &ValidSpec,
+        valid_spec: &ValidSpec,
         status: &ZooKeeperEnsembleStatus,
     ) -> Option<Problem> {
         let needed = needed_for(status.data_size?.tree_bytes);
         [Role::Voter, Role::Observer].into_iter().find_map(|role| {
-            let spec = Some(cluster.role(role)).filter(|it| it.replicas > 0)?;
+            let spec = Some(valid_spec.role(role)).filter(|it| it.replicas > 0)?;
             let new = self.of(spec).filter(|it| *it < needed)?;
             // A raise that has not reached all members can be taken back.
             let members = status.members.iter().filter(|it| it.role == role.to_string());

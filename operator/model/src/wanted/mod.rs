@@ -1,11 +1,10 @@
 //! Reads manifests: validates them, fills in defaults, and derives the settings that each member
 //! should run with. Pure.
 
+pub mod accepted;
 pub mod backup;
-pub mod cluster;
 pub mod desired;
 pub mod drill;
-pub mod earlier;
 pub mod edit;
 pub mod live;
 pub mod memory;
@@ -15,5 +14,6 @@ pub mod sites;
 pub mod solr;
 pub mod take_over;
 pub mod tls;
+pub mod valid_spec;
 pub mod validate;
 pub mod working;

@@ -9,9 +9,9 @@ use zoo::site::Admission;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::sites::Home;
 use crate::membership::{SERVER_ID_MAX, ServerId};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
-impl Cluster {
+impl ValidSpec {
     /// True if no new member may get this id, because a server elsewhere has it. Sessions are
     /// numbered by it.
     pub(crate) fn reserves(&self, id: ServerId) -> bool {

@@ -1,11 +1,11 @@
 //! The settings that members must do without until a take-over is finished.
 
-use super::cluster::Cluster;
+use super::valid_spec::ValidSpec;
 use crate::crd::take_over::{Phase, Record};
 
 pub use crate::crd::take_over::{Progress, TakeOver};
 
-impl Cluster {
+impl ValidSpec {
     /// The record of a take-over that is under way.
     pub fn take_over_record(&self) -> Option<&Record> {
         match &self.take_over.as_ref()?.progress {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, RoleSpec};
+use super::valid_spec::{RoleSpec, ValidSpec};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::sasl::SaslSpec;
 use crate::wanted::live;
@@ -29,8 +29,8 @@ pub struct Working {
 
 impl Working {
     /// The record of a manifest, as text.
-    pub fn record(cluster: &Cluster) -> String {
-        let it = cluster.clone();
+    pub fn record(spec: &ValidSpec) -> String {
+        let it = spec.clone();
         let working = Self {
             image: it.image,
             release_image: it.release_image,
@@ -43,34 +43,34 @@ impl Working {
     }
 
     /// The current manifest with the templates that a status has on record.
-    pub fn of(status: Option<&ZooKeeperEnsembleStatus>, cluster: &Cluster) -> Option<Cluster> {
+    pub fn of(status: Option<&ZooKeeperEnsembleStatus>, spec: &ValidSpec) -> Option<ValidSpec> {
         let working: Self = serde_json::from_str(status?.working_template.as_ref()?).ok()?;
-        Some(working.within(cluster))
+        Some(working.within(spec))
     }
 
     /// The manifest for the pod of an outgoing member, which keeps the choice of nodes that worked.
     /// Its volume may be out of reach from the nodes that its successor is meant for.
     pub fn on_former_nodes(
         status: Option<&ZooKeeperEnsembleStatus>,
-        mut cluster: Cluster,
-    ) -> Cluster {
-        let Some(working) = Self::of(status, &cluster) else {
-            return cluster;
+        mut spec: ValidSpec,
+    ) -> ValidSpec {
+        let Some(working) = Self::of(status, &spec) else {
+            return spec;
         };
         for (role, former) in [
-            (&mut cluster.voters, working.voters),
-            (&mut cluster.observers, working.observers),
+            (&mut spec.voters, working.voters),
+            (&mut spec.observers, working.observers),
         ] {
             role.pod.node_selector = former.pod.node_selector;
             role.pod.affinity = former.pod.affinity;
             role.pod.tolerations = former.pod.tolerations;
             role.pod.topology_spread = former.pod.topology_spread;
         }
-        cluster
+        spec
     }
 
     /// The fields in which a manifest differs from the record, such as `config.tickTime`.
-    pub(crate) fn edited_fields(status: &ZooKeeperEnsembleStatus, new: &Cluster) -> Vec<String> {
+    pub(crate) fn edited_fields(status: &ZooKeeperEnsembleStatus, new: &ValidSpec) -> Vec<String> {
         let Some(old) = Self::of(Some(status), new) else {
             return Vec::new();
         };
@@ -84,7 +84,7 @@ impl Working {
     }
 
     /// The current manifest, with this in place of its own templates.
-    pub fn within(self, cluster: &Cluster) -> Cluster {
+    pub fn within(self, spec: &ValidSpec) -> ValidSpec {
         let role = |working: RoleSpec, current: &RoleSpec| RoleSpec {
             config: working.config,
             resources: working.resources,
@@ -92,28 +92,28 @@ impl Working {
             overrides: working.overrides,
             ..current.clone()
         };
-        Cluster {
+        ValidSpec {
             image: self.image,
             release_image: self.release_image,
             restarted_at: self.restarted_at,
             sasl: self.sasl,
-            voters: role(self.voters, &cluster.voters),
-            observers: role(self.observers, &cluster.observers),
-            ..cluster.clone()
+            voters: role(self.voters, &spec.voters),
+            observers: role(self.observers, &spec.observers),
+            ..spec.clone()
         }
     }
 }
 
 /// For each role, the fields whose edit restarts its members. `config` and `pod` are divided, since
 /// their names alone would leave a user searching.
-fn fields(cluster: &Cluster) -> [BTreeMap<String, Value>; 2] {
-    [&cluster.voters, &cluster.observers].map(|role| {
+fn fields(spec: &ValidSpec) -> [BTreeMap<String, Value>; 2] {
+    [&spec.voters, &spec.observers].map(|role| {
         let whole = [
-            ("image", json!(cluster.image)),
+            ("image", json!(spec.image)),
             ("resources", json!(role.resources)),
             ("pod.overrides", json!(role.overrides)),
-            ("sasl", json!(cluster.sasl)),
-            ("restartedAt", json!(cluster.restarted_at)),
+            ("sasl", json!(spec.sasl)),
+            ("restartedAt", json!(spec.restarted_at)),
         ];
         let mut all = BTreeMap::from(whole.map(|(name, value)| (name.to_owned(), value)));
         let config = json!(live::restarting(&role.config));

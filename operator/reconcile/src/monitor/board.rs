@@ -10,7 +10,7 @@ use crate::observed::{Load, Observed};
 use operator_model::crd::ZooKeeperEnsembleStatus;
 use operator_model::plan::{Cause, Step, safety};
 use operator_model::status::Now;
-use operator_model::wanted::cluster::Cluster;
+use operator_model::wanted::valid_spec::ValidSpec;
 
 use super::trend::Trend;
 
@@ -83,14 +83,14 @@ impl Board {
     pub fn show(
         &self,
         name: &Name,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         status: &ZooKeeperEnsembleStatus,
         figures: Figures,
         now: Now,
     ) {
         self.change(name, |entry| {
             entry.status = without_spec(status);
-            (entry.wanted, entry.figures) = (Some(Wanted::of(cluster)), figures);
+            (entry.wanted, entry.figures) = (Some(Wanted::of(spec)), figures);
             (entry.observed_at, entry.error) = (Some(now), None);
             let lags = status.members.iter().filter_map(|member| member.lag);
             let lag = lags.max().and_then(|lag| u64::try_from(lag).ok());
@@ -105,7 +105,7 @@ impl Board {
     pub fn show_stored(
         &self,
         name: &Name,
-        cluster: Option<&Cluster>,
+        spec: Option<&ValidSpec>,
         status: &ZooKeeperEnsembleStatus,
         error: Option<&BackendError>,
     ) {
@@ -119,7 +119,7 @@ impl Board {
                 return;
             }
             entry.status = without_spec(status);
-            entry.wanted = cluster.map(Wanted::of).or(entry.wanted);
+            entry.wanted = spec.map(Wanted::of).or(entry.wanted);
             entry.figures = Figures::stored(status);
             let written_at = status.observed_at.as_ref().map(|it| it.0);
             entry.observed_at = entry.observed_at.max(written_at);
@@ -217,12 +217,12 @@ impl Figures {
 }
 
 impl Wanted {
-    fn of(cluster: &Cluster) -> Self {
+    fn of(spec: &ValidSpec) -> Self {
         Self {
-            voters: cluster.voters.replicas,
-            observers: cluster.observers.replicas,
-            backup: cluster.backup.is_some(),
-            suspended: cluster.suspended,
+            voters: spec.voters.replicas,
+            observers: spec.observers.replicas,
+            backup: spec.backup.is_some(),
+            suspended: spec.suspended,
         }
     }
 }

@@ -245,8 +245,7 @@ const METRICS: &[Metric] = &[
     Metric {
         name: "steps_total",
         help: "Steps that this process has taken",
-        // Release `fd1aefd` called the kind `step`.
-        labels: &["kind", "step", "outcome"],
+        labels: &["kind", "outcome"],
         series: steps,
     },
 ];
@@ -300,8 +299,8 @@ fn steps(entry: &Entry, _: Now) -> Vec<Series> {
     let mut all = Vec::new();
     for kind in Step::KINDS {
         let count = |worked: bool| entry.step_counts.get(&(kind, worked)).copied();
-        all.push(series(&[kind, kind, "done"], count(true).unwrap_or(0)));
-        all.extend(count(false).map(|count| series(&[kind, kind, "failed"], count)));
+        all.push(series(&[kind, "done"], count(true).unwrap_or(0)));
+        all.extend(count(false).map(|count| series(&[kind, "failed"], count)));
     }
     all
 }

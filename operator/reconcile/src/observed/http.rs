@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use crate::observed::backup::Shipper;
 use crate::observed::recovery::Disk;
@@ -15,18 +13,8 @@ use operator_model::membership::ServerId;
 
 /// The body of a page; `None` if it does not come in time.
 pub async fn get(address: &str, path: &str) -> Option<String> {
-    let exchange = async {
-        let mut stream = TcpStream::connect(address).await?;
-        // This version has no chunks, and ends the answer by closing.
-        let request = format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        let mut answer = String::new();
-        stream.take(ANSWER_MAX).read_to_string(&mut answer).await?;
-        std::io::Result::Ok(answer)
-    };
-    let answer = tokio::time::timeout(TIMEOUT, exchange).await.ok()?.ok()?;
-    let (head, body) = answer.split_once("\r\n\r\n")?;
-    (head.split(' ').nth(1) == Some("200")).then(|| body.to_owned())
+    let answer = tokio::time::timeout(TIMEOUT, web::get(address, path, ANSWER_MAX));
+    answer.await.ok()?.ok()
 }
 
 /// Asks the members what their disks hold, if the ensemble has a history and none of them serves.
@@ -68,4 +56,4 @@ fn disk_in(metrics: &str) -> Option<Disk> {
 }
 
 const TIMEOUT: Duration = Duration::from_millis(800);
-const ANSWER_MAX: u64 = 4 << 20;
+const ANSWER_MAX: usize = 4 << 20;

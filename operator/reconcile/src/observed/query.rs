@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::select_ok;
 use tokio::time::timeout;
-use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, SHORT_CONF, SHUTDOWN_DELAY, Srvr};
+use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, SHORT_CONF, Srvr};
 use zoo::site::{HomeContact, Visit};
 use zoo::usage::Usage;
 
@@ -51,7 +51,7 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
     // If each observer listed all the others, a pass would grow with the square of their number.
     // Apache's servers may cut their answer short if more than the word arrives.
     let is_observer = matches!(state, State::Observer | State::Unconfirmed);
-    let word = match is_observer && srvr.contains(OWN_VERSION) {
+    let word = match is_observer && Srvr(&srvr).release().is_some() {
         true => SHORT_CONF,
         false => "conf",
     };
@@ -86,10 +86,9 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             standby: position_in(&srvr),
             home: HomeContact::find(&srvr),
             visits: Visit::all_in(&srvr),
-            cannot_move_leader: !moves_leader(&srvr),
+            is_apache: Srvr(&srvr).release().is_none(),
+            is_below_floor: Srvr(&srvr).is_below_floor(),
             is_shutting_down: Srvr(&srvr).is_shutting_down(),
-            stops_at_once: membership.is_some()
-                && current.is_some_and(|conf| !conf.contains(SHUTDOWN_DELAY)),
         },
         membership,
         certificates: conf.as_deref().map(certificates_in).unwrap_or_default(),
@@ -137,7 +136,7 @@ fn parse_srvr(answer: &str) -> Option<(State, u64)> {
     if srvr.is_not_serving() {
         return Some((State::NotServing, 0));
     }
-    if srvr.is_cut_short() {
+    if srvr.is_cut_short() && !srvr.is_below_floor() {
         return None;
     }
     let state = match srvr.mode()? {
@@ -152,16 +151,11 @@ fn parse_srvr(answer: &str) -> Option<(State, u64)> {
 
 /// Our servers name their own version after that of the protocol.
 fn version_in(srvr: &str) -> Option<&str> {
-    let (full, _) = srvr
-        .strip_prefix("Zookeeper version: ")?
-        .split_once([',', '\n'])?;
-    let own = full.split_once(OWN_VERSION).map(|(_, own)| own);
-    own.or_else(|| full.split('-').next())
-}
-
-fn moves_leader(srvr: &str) -> bool {
-    let is_recent = |version: &str| !["0.1.", "0.2."].iter().any(|it| version.starts_with(it));
-    srvr.contains(OWN_VERSION) && version_in(srvr).is_some_and(is_recent)
+    let apaches = || {
+        srvr.strip_prefix("Zookeeper version: ")?
+            .split_once(['-', ',', '\n'])
+    };
+    Srvr(srvr).release().or_else(|| Some(apaches()?.0))
 }
 
 fn position_in(srvr: &str) -> Option<Position> {
@@ -209,8 +203,6 @@ fn membership_in(answer: &str) -> Option<Membership> {
     Membership::parse(Conf(answer).membership()?).ok()
 }
 
-/// In `srvr`, this stands between the version of the protocol and that of our server.
-const OWN_VERSION: &str = "-zookeeper-node-";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(800);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(300);
@@ -238,13 +230,16 @@ mod tests {
     fn the_version_is_that_of_the_program() {
         let ours = format!("Zookeeper version: {}\n", node::status::VERSION);
         assert_eq!(version_in(&ours), Some(env!("CARGO_PKG_VERSION")));
-        assert!(moves_leader(&ours));
-        assert!(!moves_leader(
-            &ours.replace(env!("CARGO_PKG_VERSION"), "0.2.0")
-        ));
-        assert!(!moves_leader(
-            "Zookeeper version: 3.9.5-293c895a, built on\n"
-        ));
+        for (release, is_refused) in [
+            ("0.1.0", true),
+            ("0.5.0", true),
+            ("0.6.0", false),
+            ("0.10.0", false),
+            ("1.0.0", false),
+        ] {
+            let answer = ours.replace(env!("CARGO_PKG_VERSION"), release);
+            assert_eq!(Srvr(&answer).is_below_floor(), is_refused, "{release}");
+        }
         assert_eq!(
             version_in("Zookeeper version: 3.9.5-293c895a, built on\n"),
             Some("3.9.5")

@@ -46,7 +46,7 @@ impl<'a> Host<'a> {
             .copied()
             .zip(join_all(asked).await)
             .collect();
-        let enforcement = Enforcement::of(&answers, |id| cx.settings.address(cx.cluster, id));
+        let enforcement = Enforcement::of(&answers, |id| cx.settings.address(cx.spec, id));
         if enforcement.enforcing.is_empty() {
             enforcement.check_for_renewal()?;
         }

@@ -20,23 +20,23 @@ use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::ensemble::context::Context;
 use crate::kubernetes::ensemble::status::accepted;
 use crate::kubernetes::members::Members;
+use crate::kubernetes::objects_view::ObjectsView;
 use crate::kubernetes::schedule::queue::Key;
-use crate::kubernetes::seen::Seen;
 use crate::status::Now;
 use crate::tenant::{NOT_ALLOWED, NOT_ENFORCED, NotReady, Tenant, identity_kind, quota};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Looks after these accesses, and locks out all others. Returns the time until the next pass, if
 /// nothing changes before.
 pub async fn pass<M: Members>(
     ctx: &Context<M>,
     key: &Key,
-    seen: Seen,
+    seen: ObjectsView,
     accesses: &[ZooKeeperAccess],
     now: Now,
 ) -> Duration {
-    let (ensemble, cluster) = match read_ensemble(ctx, key).await {
+    let (ensemble, spec) = match read_ensemble(ctx, key).await {
         Ok(Some(found)) => found,
         Ok(None) => return PAUSE_AT_REST,
         Err(why) => return keep_all(ctx, accesses, |_| Err(why.clone()), now).await,
@@ -46,13 +46,13 @@ pub async fn pass<M: Members>(
         fence: &ctx.fence,
         settings: &ctx.settings,
         ensemble: Arc::new(ensemble),
-        cluster: &cluster,
-        desired: &desired(&cluster),
+        spec: &spec,
+        desired: &desired(&spec),
         seen,
         now,
     };
     let host = Box::pin(Host::open(&cx, ctx)).await;
-    let mut pause = pause_at_rest(&cluster);
+    let mut pause = pause_at_rest(&spec);
     let locked_out = match &host {
         // The grants are home's.
         _ if is_site(&cx.ensemble) => Ok(()),
@@ -67,7 +67,7 @@ pub async fn pass<M: Members>(
     }
     let host_for = |tenant: &Tenant| {
         tenant
-            .check_allowed(&cluster)
+            .check_allowed(&spec)
             .and(host.as_ref().map_err(Clone::clone))
     };
     pause = pause.min(keep_all(ctx, accesses, host_for, now).await);
@@ -81,7 +81,7 @@ pub async fn pass<M: Members>(
 async fn read_ensemble<M>(
     ctx: &Context<M>,
     key: &Key,
-) -> Result<Option<(ZooKeeperEnsemble, Cluster)>, NotReady> {
+) -> Result<Option<(ZooKeeperEnsemble, ValidSpec)>, NotReady> {
     let api: Api<ZooKeeperEnsemble> = Api::namespaced(ctx.client.clone(), &key.namespace);
     let found = call(format!("reading ensemble {key}"), api.get_opt(&key.name)).await;
     let ensemble = found
@@ -97,13 +97,13 @@ async fn read_ensemble<M>(
     if keeper.is_some_and(|it| Some(&it.operator) != ctx.settings.operator.as_ref()) {
         return Ok(None);
     }
-    let Ok(Some(mut cluster)) = accepted(&ensemble) else {
+    let Ok(Some(mut spec)) = accepted(&ensemble) else {
         return Err(NotReady::new(
             NO_ENSEMBLE,
             format!("ensemble {key} has no accepted manifest yet; see its status"),
         ));
     };
-    if cluster.access.is_none() {
+    if spec.access.is_none() {
         return Err(NotReady::new(
             NOT_ALLOWED,
             format!("ensemble {key} is not shared; its owner must set spec.access"),
@@ -117,8 +117,8 @@ async fn read_ensemble<M>(
             format!("ensemble {key} is a standby; ask its source, or promote it"),
         ));
     }
-    cluster.tls.resume(ensemble.status.as_ref(), &[]);
-    Ok(Some((ensemble, cluster)))
+    spec.tls.resume(ensemble.status.as_ref(), &[]);
+    Ok(Some((ensemble, spec)))
 }
 
 /// A failure of one access holds up no other.
@@ -161,7 +161,7 @@ async fn hand_out<M>(
 ) -> Result<ZooKeeperAccessStatus, NotReady> {
     let (cx, spec) = (host.cx, &access.spec);
     let secret = AccessSecret::read(cx, access, tenant).await?;
-    let kind = identity_kind(cx.cluster, spec.identity.or(secret.kind()))?;
+    let kind = identity_kind(cx.spec, spec.identity.or(secret.kind()))?;
     let identity = Some(tenant.identity(kind));
     match access.status.iter().any(|it| it.identity == identity) {
         true => host.enforcement.check_for_renewal()?,
@@ -180,7 +180,7 @@ async fn hand_out<M>(
     }
     set_finalizer(ctx, access, spec.when_deleted == SubtreeRetention::Delete).await?;
     let (files, proof) = secret.wanted(host, tenant, kind).await?;
-    let quota = quota(cx.cluster, &spec.quota);
+    let quota = quota(cx.spec, &spec.quota);
     host.run(tree::grant(&host.session, tenant, &proof, quota))
         .await?;
     secret.write(cx, files).await?;
@@ -201,7 +201,7 @@ async fn pass_on(
     tenant: &Tenant,
 ) -> Result<ZooKeeperAccessStatus, NotReady> {
     let secret = AccessSecret::read(host.cx, access, tenant).await?;
-    let kind = identity_kind(host.cx.cluster, access.spec.identity.or(secret.kind()))?;
+    let kind = identity_kind(host.cx.spec, access.spec.identity.or(secret.kind()))?;
     host.enforcement.check_for_new()?;
     let (files, proof) = secret.wanted(host, tenant, kind).await?;
     if !host
@@ -308,7 +308,7 @@ async fn lock_out_others(host: &Host<'_>, accesses: &[ZooKeeperAccess]) -> Resul
         .collect();
     for tenant in host.run(tree::admitted(&host.session)).await? {
         let checked = async {
-            if tenant.check_allowed(cx.cluster).is_ok()
+            if tenant.check_allowed(cx.spec).is_ok()
                 && (known.contains(&tenant)
                     || object::read_live(cx.client, &tenant)
                         .await
@@ -344,8 +344,8 @@ fn is_final(why: &NotReady) -> bool {
 }
 
 /// Certificates must follow the shared one in time, however short their life is.
-fn pause_at_rest(cluster: &Cluster) -> Duration {
-    let tls = &cluster.tls;
+fn pause_at_rest(spec: &ValidSpec) -> Duration {
+    let tls = &spec.tls;
     (tls.certificate_lifetime.min(tls.client_grace) / 6)
         .clamp(Duration::from_secs(1), PAUSE_AT_REST)
 }

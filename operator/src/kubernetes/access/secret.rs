@@ -95,10 +95,10 @@ impl AccessSecret {
                 (files, tenant.digest(&password))
             }
         };
-        let (cluster, chroot) = (host.cx.cluster, tenant.path());
+        let (spec, chroot) = (host.cx.spec, tenant.path());
         let servers = names::client_address(
-            &cluster.name,
-            &cluster.namespace,
+            &spec.name,
+            &spec.namespace,
             &host.cx.settings.cluster_domain,
         );
         files.extend(texts([
@@ -117,7 +117,7 @@ impl AccessSecret {
         let data = files.into_iter().map(|(key, it)| (key, ByteString(it)));
         let secret = Secret {
             data: Some(data.collect()),
-            ..labelled(&self.secret, cx.cluster)
+            ..labelled(&self.secret, cx.spec)
         };
         let (name, params) = (self.name(), post());
         let what = format!("writing Secret {name}");
@@ -145,9 +145,9 @@ impl AccessSecret {
         let offer = Box::pin(offer(cx, tenant)).await.map_err(failed)?;
         let files = host
             .store
-            .tenant_files(cx.cluster, tenant, &has, offer.as_ref(), cx.now);
+            .tenant_files(cx.spec, tenant, &has, offer.as_ref(), cx.now);
         files.map_err(failed)?.ok_or_else(|| {
-            let see = match cx.cluster.tls.issuer {
+            let see = match cx.spec.tls.issuer {
                 Some(_) => format!(
                     "Certificate {} beside the ensemble",
                     request_name(cx, tenant)
@@ -167,7 +167,7 @@ pub(super) async fn cancel_request(
     cx: &EnsembleApi<'_>,
     tenant: &Tenant,
 ) -> Result<(), BackendError> {
-    if cx.cluster.tls.issuer.is_some()
+    if cx.spec.tls.issuer.is_some()
         && let Some(found) = cx
             .metadata::<Certificate>(&request_name(cx, tenant))
             .await?
@@ -181,7 +181,7 @@ pub(super) async fn cancel_request(
 /// Asks cert-manager, if the ensemble has an issuer. That happens in the ensemble's namespace,
 /// since an Issuer serves only its own.
 async fn offer(cx: &EnsembleApi<'_>, tenant: &Tenant) -> Result<Option<Offer>, BackendError> {
-    let Some(request) = Request::of(cx.cluster, &[]) else {
+    let Some(request) = Request::of(cx.spec, &[]) else {
         return Ok(None);
     };
     let name = request_name(cx, tenant);
@@ -193,7 +193,7 @@ async fn offer(cx: &EnsembleApi<'_>, tenant: &Tenant) -> Result<Option<Offer>, B
         let subject = (tenant.namespace(), tenant.name());
         cx.apply(&Certificate::named(
             &cx.ensemble,
-            cx.cluster,
+            cx.spec,
             name,
             subject,
             &request,
@@ -204,7 +204,7 @@ async fn offer(cx: &EnsembleApi<'_>, tenant: &Tenant) -> Result<Option<Offer>, B
 }
 
 fn request_name(cx: &EnsembleApi<'_>, tenant: &Tenant) -> String {
-    format!("{}.access.{}", cx.cluster.name, tenant.user())
+    format!("{}.access.{}", cx.spec.name, tenant.user())
 }
 
 fn texts(pairs: [(&str, &String); 3]) -> Files {

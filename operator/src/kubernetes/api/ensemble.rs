@@ -24,11 +24,11 @@ use crate::kubernetes::Settings;
 use crate::kubernetes::objects::claim::claims_uid;
 use crate::kubernetes::objects::common::labelled;
 use crate::kubernetes::objects::names;
-use crate::kubernetes::seen::{Seen, by_name};
+use crate::kubernetes::objects_view::{ObjectsView, by_name};
 use crate::membership::ServerId;
 use crate::status::Now;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The API server, as one pass over one ensemble uses it.
 pub(crate) struct EnsembleApi<'a> {
@@ -36,23 +36,23 @@ pub(crate) struct EnsembleApi<'a> {
     pub(crate) fence: &'a Fence,
     pub(crate) settings: &'a Settings,
     pub(crate) ensemble: Arc<ZooKeeperEnsemble>,
-    pub(crate) cluster: &'a Cluster,
+    pub(crate) spec: &'a ValidSpec,
     pub(crate) desired: &'a Desired,
     /// The objects, from the caches or read live.
-    pub(crate) seen: Seen,
+    pub(crate) seen: ObjectsView,
     pub(crate) now: Now,
 }
 
 impl EnsembleApi<'_> {
     /// A typed API for the ensemble's namespace.
     pub(crate) fn api<K: Namespaced>(&self) -> Api<K> {
-        Api::namespaced(self.client.clone(), &self.cluster.namespace)
+        Api::namespaced(self.client.clone(), &self.spec.namespace)
     }
 
     /// Lists the objects with the ensemble's label. An error calls them `plural`.
     pub(crate) async fn list<K: Namespaced>(&self, plural: &str) -> Result<Vec<K>, ApiError> {
-        let what = format!("listing the {plural} of {}", self.cluster.name);
-        let select = ListParams::default().labels(&names::named(&self.cluster.name));
+        let what = format!("listing the {plural} of {}", self.spec.name);
+        let select = ListParams::default().labels(&names::named(&self.spec.name));
         Ok(call(what, self.api().list(&select)).await?.items)
     }
 
@@ -72,7 +72,7 @@ impl EnsembleApi<'_> {
         object: &K,
     ) -> Result<K, ApiError> {
         let what = format!("creating {noun} {}", object.name_any());
-        let object = Box::new(labelled(object, self.cluster));
+        let object = Box::new(labelled(object, self.spec));
         self.write(what, self.api::<K>().create(&post(), &object))
             .await
     }
@@ -84,7 +84,7 @@ impl EnsembleApi<'_> {
             dry_run: true,
             ..post()
         };
-        let object = Box::new(labelled(object, self.cluster));
+        let object = Box::new(labelled(object, self.spec));
         call(what, self.api::<K>().create(&params, &object))
             .await
             .map_err(|error| match error.why.contains("failed calling webhook") {
@@ -120,7 +120,7 @@ impl EnsembleApi<'_> {
     pub(crate) async fn apply<K: Namespaced>(&self, object: &K) -> Result<K, BackendError> {
         let name = &object.name_any();
         let mut object =
-            serde_json::to_value(labelled(object, self.cluster)).expect("an object is plain data");
+            serde_json::to_value(labelled(object, self.spec)).expect("an object is plain data");
         // An applied object must name its type.
         object["apiVersion"] = K::api_version(&()).into();
         object["kind"] = K::kind(&()).into();
@@ -196,7 +196,7 @@ impl EnsembleApi<'_> {
 
     /// The member's pod, as last read.
     pub(crate) fn pod_seen(&self, id: ServerId) -> Option<&Pod> {
-        by_name(&self.seen.pods, &names::member(&self.cluster.name, id))
+        by_name(&self.seen.pods, &names::member(&self.spec.name, id))
     }
 
     /// A claim of this ensemble, as last read.
@@ -214,7 +214,7 @@ impl EnsembleApi<'_> {
 
     /// The claim of a member's data, as last read.
     pub(crate) fn data_claim(&self, id: ServerId) -> Result<&PersistentVolumeClaim, ApiError> {
-        self.claim_seen(&names::data_claim(&self.cluster.name, id))
+        self.claim_seen(&names::data_claim(&self.spec.name, id))
     }
 
     /// Refuses to take over a foreign object that happens to have the name of one of ours. Reads
@@ -227,7 +227,7 @@ impl EnsembleApi<'_> {
     /// Checks that this ensemble owns an object, or that an earlier ensemble of this name has left
     /// it behind (`kubectl delete --cascade=orphan`). The latter is recognised by its label.
     pub(crate) fn check_ours<K: Namespaced>(&self, object: &K) -> Result<(), BackendError> {
-        if self.owns(object) || object.labels().get(names::ENSEMBLE) == Some(&self.cluster.name) {
+        if self.owns(object) || object.labels().get(names::ENSEMBLE) == Some(&self.spec.name) {
             return Ok(());
         }
         let (kind, name) = (K::kind(&()), object.name_any());

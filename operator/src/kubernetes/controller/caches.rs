@@ -30,8 +30,8 @@ use crate::kubernetes::ensemble::context::View;
 use crate::kubernetes::ensemble::owned::{Owned, OwnedObject};
 use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::objects_view::{ObjectsView, condition};
 use crate::kubernetes::schedule::queue::Key;
-use crate::kubernetes::seen::{Seen, condition};
 
 /// A watched ensemble. One that cannot be parsed does not hide the others.
 pub(crate) type Guarded = DeserializeGuard<ZooKeeperEnsemble>;
@@ -150,9 +150,9 @@ impl Caches {
 
     /// An ensemble's objects, and all nodes.
     pub(crate) fn view(&self, key: &Key) -> View {
-        let mut seen = Seen {
+        let mut seen = ObjectsView {
             nodes: self.nodes.state(),
-            ..Seen::default()
+            ..ObjectsView::default()
         };
         let mut owned = Owned::new();
         for scope in &self.scopes {

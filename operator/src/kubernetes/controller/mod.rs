@@ -29,7 +29,7 @@ use crate::monitor::board::Name;
 use self::caches::{Caches, Trigger};
 use self::show::show;
 use self::web::Health;
-use super::ensemble::context::{Context, Memory};
+use super::ensemble::context::{Context, ReconcileCache};
 use super::ensemble::pass::{errors, pass, pause};
 use super::members::Members;
 use crate::kubernetes::api::events::Notice;
@@ -58,7 +58,7 @@ pub(super) struct Lanes<M> {
 /// A finished pass.
 pub(super) struct Done {
     key: Key,
-    memory: Memory,
+    cache: ReconcileCache,
     pause: Duration,
 }
 
@@ -74,8 +74,8 @@ impl<'a, M: Members> Controller<'a, M> {
         let mut queue = Queue::new(self.concurrency);
         let mut running: FuturesUnordered<LocalBoxFuture<'a, Done>> = FuturesUnordered::new();
         loop {
-            while let Some((key, urgency, memory)) = queue.take(Instant::now()) {
-                match self.begin(key.clone(), urgency, memory) {
+            while let Some((key, urgency, cache)) = queue.take(Instant::now()) {
+                match self.begin(key.clone(), urgency, cache) {
                     Some(pass) => running.push(pass),
                     None => queue.forget(&key),
                 }
@@ -90,8 +90,8 @@ impl<'a, M: Members> Controller<'a, M> {
                 Some(trigger) = triggers.recv() => self.trigger(&mut queue, trigger),
                 Some(done) = running.next() => {
                     let now = Instant::now();
-                    queue.rank(&done.key, self.urgency(&done.key, done.memory.written.object()));
-                    queue.give_back(&done.key, done.memory, now, done.pause, GAP.min(done.pause));
+                    queue.rank(&done.key, self.urgency(&done.key, done.cache.written.object()));
+                    queue.give_back(&done.key, done.cache, now, done.pause, GAP.min(done.pause));
                 }
                 () = tokio::time::sleep_until(wake) => {}
                 () = &mut stop => break,
@@ -115,7 +115,7 @@ impl<'a, M: Members> Controller<'a, M> {
         }
     }
 
-    fn trigger(&self, queue: &mut Queue<Memory>, trigger: Trigger) {
+    fn trigger(&self, queue: &mut Queue<ReconcileCache>, trigger: Trigger) {
         let now = Instant::now();
         let keys = match trigger {
             Trigger::One(key) => vec![key],
@@ -141,7 +141,7 @@ impl<'a, M: Members> Controller<'a, M> {
         &self,
         key: Key,
         urgency: Urgency,
-        memory: Memory,
+        cache: ReconcileCache,
     ) -> Option<LocalBoxFuture<'a, Done>> {
         let ctx = match urgency {
             Urgency::Leaderless => &self.lanes.leaderless,
@@ -157,11 +157,11 @@ impl<'a, M: Members> Controller<'a, M> {
         let ensemble = match &guarded.0 {
             Ok(ensemble) => Arc::new(ensemble.clone()),
             Err(invalid) => {
-                let done = tell_unreadable(ctx, key, memory, invalid.clone());
+                let done = tell_unreadable(ctx, key, cache, invalid.clone());
                 return Some(done.boxed_local());
             }
         };
-        if memory.uid != ensemble.metadata.uid {
+        if cache.uid != ensemble.metadata.uid {
             // It is a new ensemble of the same name.
             self.monitor.board.forget(&name);
         }
@@ -174,10 +174,10 @@ impl<'a, M: Members> Controller<'a, M> {
         );
         let monitor = self.monitor;
         let running = async move {
-            let mut memory = memory;
+            let mut cache = cache;
             let begun = Instant::now();
             let now = Timestamp::now();
-            let work = pass(ctx, Arc::clone(&ensemble), view, &mut memory, now);
+            let work = pass(ctx, Arc::clone(&ensemble), view, &mut cache, now);
             let work = AssertUnwindSafe(work).catch_unwind();
             let outcome = work.await.unwrap_or_else(|_| {
                 // A panic in one ensemble's pass must not affect the others.
@@ -187,9 +187,9 @@ impl<'a, M: Members> Controller<'a, M> {
             });
             monitor.metrics.pass_took(begun.elapsed());
             errors(&outcome).for_each(|it| monitor.metrics.pass_failed(it.class().name()));
-            show(ctx, &monitor.board, &ensemble, &memory, &outcome, now);
-            let pause = pause(&outcome, &memory);
-            Done { key, memory, pause }
+            show(ctx, &monitor.board, &ensemble, &cache, &outcome, now);
+            let pause = pause(&outcome, &cache);
+            Done { key, cache, pause }
         };
         Some(running.instrument(span).boxed_local())
     }
@@ -199,12 +199,12 @@ impl<'a, M: Members> Controller<'a, M> {
 pub(super) async fn tell_unreadable<M>(
     ctx: &Context<M>,
     key: Key,
-    mut memory: Memory,
+    mut cache: ReconcileCache,
     invalid: InvalidObject,
 ) -> Done {
     ctx.turns.give_back(&key);
     let version = invalid.metadata.resource_version;
-    if memory.unreadable != version {
+    if cache.unreadable != version {
         let error = &invalid.error;
         tracing::warn!(namespace = key.namespace, ensemble = key.name, %error, "cannot parse this object");
         let reference = ObjectReference {
@@ -220,10 +220,10 @@ pub(super) async fn tell_unreadable<M>(
         );
         let notice = Notice::warning("Unreadable", "Read", note);
         ctx.events.tell_of(&reference, notice).await;
-        memory.unreadable = version;
+        cache.unreadable = version;
     }
     let pause = PAUSE_UNREADABLE;
-    Done { key, memory, pause }
+    Done { key, cache, pause }
 }
 
 /// Events in quick succession are handled by one pass.

@@ -5,7 +5,7 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::monitor::board::{Board, Name};
 use crate::status::Now;
 
-use crate::kubernetes::ensemble::context::{Context, Memory};
+use crate::kubernetes::ensemble::context::{Context, ReconcileCache};
 use crate::kubernetes::ensemble::pass::{Outcome, errors};
 use crate::kubernetes::ensemble::status::accepted;
 use crate::kubernetes::schedule::queue::Key;
@@ -16,30 +16,30 @@ pub fn show<M>(
     ctx: &Context<M>,
     board: &Board,
     ensemble: &ZooKeeperEnsemble,
-    memory: &Memory,
+    cache: &ReconcileCache,
     outcome: &Result<Outcome, BackendError>,
     now: Now,
 ) {
     let key = Key::of(ensemble);
     let name = Name::new(&key.namespace, &key.name);
     if let Ok(outcome) = outcome
-        && let Some(cluster) = &outcome.cluster
+        && let Some(spec) = &outcome.spec
     {
-        board.show(&name, cluster, &outcome.status, outcome.figures, now);
+        board.show(&name, spec, &outcome.status, outcome.figures, now);
         if let (Some(step), Some(done)) = (&outcome.plan.next, &outcome.done) {
             board.step(&name, step, outcome.plan.cause.as_ref(), done, now);
         }
         return;
     }
     let error = errors(outcome).next();
-    let stored = memory.written.object().unwrap_or(ensemble);
+    let stored = cache.written.object().unwrap_or(ensemble);
     let status = stored.status.clone().unwrap_or_default();
     let keepers = status.keeper.as_ref().zip(ctx.settings.operator.as_ref());
     let is_foreign = keepers.is_some_and(|(keeper, own)| keeper.operator != *own);
     if is_foreign || stored.metadata.deletion_timestamp.is_some() {
         return board.forget(&name);
     }
-    let cluster = accepted(stored).ok().flatten();
+    let spec = accepted(stored).ok().flatten();
     let error = error.filter(|error| error.class() != Class::Outdated);
-    board.show_stored(&name, cluster.as_ref(), &status, error);
+    board.show_stored(&name, spec.as_ref(), &status, error);
 }

@@ -14,8 +14,8 @@ use crate::backend::Class;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::{claim, names, pod, record, requests};
-use crate::kubernetes::seen::quota::{Amounts, Quota, add, charge};
-use crate::kubernetes::seen::{health, outgoing};
+use crate::kubernetes::objects_view::quota::{Amounts, Quota, add, charge};
+use crate::kubernetes::objects_view::{health, outgoing};
 use crate::membership::{Role, ServerId};
 use crate::status::Now;
 use crate::wanted::edit::Edit;
@@ -35,7 +35,7 @@ impl Verdict {
         cx: &EnsembleApi<'_>,
         edit: &Edit,
     ) -> Result<Option<String>, ApiError> {
-        let generation = cx.cluster.generation;
+        let generation = cx.spec.generation;
         if self.generation != generation || health::elapsed(self.at, cx.now) >= ASK_AGAIN_AFTER {
             let fields = Vec::from_iter(edit.fields.iter().map(String::as_str)).join(", ");
             let refusal = match Box::pin(check_edit(cx, edit)).await {
@@ -105,7 +105,7 @@ async fn check_edit(cx: &EnsembleApi<'_>, edit: &Edit) -> Result<(), ApiError> {
             new: next_pod(cx, id, role),
             // More members may wait for room, since that stops nobody.
             count: if edit.resizes {
-                present.min(cx.cluster.role(role).replicas)
+                present.min(cx.spec.role(role).replicas)
             } else {
                 0
             },
@@ -126,7 +126,7 @@ async fn check_edit(cx: &EnsembleApi<'_>, edit: &Edit) -> Result<(), ApiError> {
 /// replaced.
 async fn check_classes(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
     let api = Api::<StorageClass>::all(cx.client.clone());
-    for name in outgoing::new_classes(cx.cluster, &cx.seen) {
+    for name in outgoing::new_classes(cx.spec, &cx.seen) {
         let what = format!("reading storage class {name}");
         match call(&what, api.get_metadata_opt(name)).await {
             Ok(Some(_)) => {}
@@ -150,14 +150,14 @@ async fn check_classes(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
 }
 
 async fn check_volumes(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(), ApiError> {
-    for claim in claim::claims(&cx.ensemble, cx.cluster, id, role, false) {
+    for claim in claim::claims(&cx.ensemble, cx.spec, id, role, false) {
         if !record::is_record(&claim) {
             dry_run(cx, claim).await?;
         }
     }
     let metadata = ObjectMeta {
-        name: Some(names::member_config(&cx.cluster.name, id)),
-        labels: Some(names::member_labels(&cx.cluster.name, id, role)),
+        name: Some(names::member_config(&cx.spec.name, id)),
+        labels: Some(names::member_labels(&cx.spec.name, id, role)),
         ..ObjectMeta::default()
     };
     dry_run(
@@ -235,20 +235,9 @@ fn check_room(quota: &Quota, needed: &Amounts, freed: &Amounts) -> Result<(), Ap
 
 /// The quotas that count all pods.
 pub(super) async fn list_quotas(cx: &EnsembleApi<'_>) -> Result<Vec<Quota>, ApiError> {
-    match call(
-        "listing the quotas",
-        cx.api::<ResourceQuota>().list(&ListParams::default()),
-    )
-    .await
-    {
-        Ok(list) => Ok(list.into_iter().filter_map(Quota::listed).collect()),
-        // A role that was written by hand for an earlier release lacks this right.
-        Err(error) if error.class == Class::Refused => {
-            tracing::warn!(%error, "checking only the quota that the dry run names");
-            Ok(Vec::new())
-        }
-        Err(error) => Err(error),
-    }
+    let (api, all) = (cx.api::<ResourceQuota>(), ListParams::default());
+    let list = call("listing the quotas", api.list(&all)).await?;
+    Ok(list.into_iter().filter_map(Quota::listed).collect())
 }
 
 /// Returns the object as it would be stored, or as it was sent and with the quota that it exceeds.
@@ -265,7 +254,7 @@ async fn dry_run<K: Namespaced>(
 }
 
 fn next_pod(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Pod {
-    pod::pod(&cx.ensemble, cx.cluster, cx.desired, cx.settings, id, role)
+    pod::pod(&cx.ensemble, cx.spec, cx.desired, cx.settings, id, role)
 }
 
 /// Somebody may have raised the quota. A webhook that hangs holds up a pass for ten seconds, so

@@ -17,8 +17,8 @@ use crate::crd::take_over::Alias;
 use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::{alias, names};
+use crate::kubernetes::objects_view::{by_name, health};
 use crate::kubernetes::parts::claims::check_ensemble_is_current;
-use crate::kubernetes::seen::{by_name, health};
 use crate::observed::Observed;
 use crate::status::Now;
 
@@ -39,13 +39,13 @@ impl Aliases {
         cx: &EnsembleApi<'_>,
         observed: &Observed,
     ) -> Result<(), BackendError> {
-        let has_old_names = cx.cluster.old_names().is_some();
+        let has_old_names = cx.spec.old_names().is_some();
         if std::mem::replace(&mut self.had_old_names, has_old_names) != has_old_names {
             self.published.clear();
         }
         let (mut outcome, before) = (Ok(()), std::mem::take(&mut self.published));
-        for it in &cx.cluster.aliases {
-            let endpoints = alias::endpoints(cx.cluster, observed, it, |id| cx.pod_seen(id), &[]);
+        for it in &cx.spec.aliases {
+            let endpoints = alias::endpoints(cx.spec, observed, it, |id| cx.pod_seen(id), &[]);
             let published = match before.get(&it.service) {
                 Some((same, at))
                     if *same == endpoints && health::elapsed(*at, cx.now) < CHECK_EVERY =>
@@ -57,8 +57,8 @@ impl Aliases {
             let note = |at| drop(self.published.insert(it.service.clone(), (endpoints, at)));
             outcome = outcome.and(published.map(note));
         }
-        let prefix = alias::name(&cx.cluster.name, "");
-        let is_gone = |service: &str| cx.cluster.aliases.iter().all(|it| it.service != service);
+        let prefix = alias::name(&cx.spec.name, "");
+        let is_gone = |service: &str| cx.spec.aliases.iter().all(|it| it.service != service);
         for owner in &cx.seen.configs {
             if owner.name_any().strip_prefix(&prefix).is_some_and(is_gone) {
                 check_ensemble_is_current(cx).await?;
@@ -74,10 +74,10 @@ async fn publish(
     observed: &Observed,
     it: &Alias,
 ) -> Result<(), BackendError> {
-    let name = alias::name(&cx.cluster.name, &it.service);
+    let name = alias::name(&cx.spec.name, &it.service);
     let metadata = |name: &str, owner| ObjectMeta {
         name: Some(name.to_owned()),
-        labels: Some(names::labels(&cx.cluster.name)),
+        labels: Some(names::labels(&cx.spec.name)),
         owner_references: Some(Vec::from_iter(owner)),
         ..ObjectMeta::default()
     };
@@ -85,7 +85,7 @@ async fn publish(
     let owner = match by_name(&cx.seen.configs, &name).filter(|it| cx.owns(*it)) {
         Some(owner) => owner.controller_owner_ref(&()),
         None => {
-            if let (Some(service), None) = (&found, &cx.cluster.take_over) {
+            if let (Some(service), None) = (&found, &cx.spec.take_over) {
                 check_unused(cx, service).await?;
             }
             cx.check_name::<ConfigMap>(&name).await?;
@@ -111,7 +111,7 @@ async fn publish(
         own = cx.list("Services").await?;
         own.retain(|it| cx.owns(it));
     }
-    let endpoints = alias::endpoints(cx.cluster, observed, it, |id| cx.pod_seen(id), &own);
+    let endpoints = alias::endpoints(cx.spec, observed, it, |id| cx.pod_seen(id), &own);
     let slice = alias::slice(metadata(&name, owner), it, &service, endpoints);
     let refused = |why| BackendError::Refused(format!("Service {} {why}", it.service));
     cx.apply(&slice.map_err(refused)?).await.map(drop)

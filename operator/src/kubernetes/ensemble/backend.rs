@@ -3,7 +3,7 @@
 //! The facts behind a step were read live in the same pass. The operator may crash after any
 //! request, and each is safe to repeat.
 
-use super::context::{Context, Memory};
+use super::context::{Context, ReconcileCache};
 use super::gather::gather;
 use super::status::{accepted_text, notices, unobserved, write_status};
 use super::{boxed, in_place, pods, stopping};
@@ -26,8 +26,8 @@ use crate::plan::{Cause, Step, written_by};
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
 use crate::resolve::resolve;
 use crate::status::with_wrong_manifest;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// One ensemble during one pass.
 pub(crate) struct KubernetesBackend<'a, M> {
@@ -35,16 +35,16 @@ pub(crate) struct KubernetesBackend<'a, M> {
     pub(crate) cx: EnsembleApi<'a>,
     /// Problems of the manifest, if an older one is still in force.
     pub(crate) problems: Option<&'a str>,
-    pub(crate) memory: &'a mut Memory,
+    pub(crate) cache: &'a mut ReconcileCache,
 }
 
 impl<M: Members> Backend for KubernetesBackend<'_, M> {
-    async fn observe(&mut self, cluster: &Cluster) -> Result<Observed, BackendError> {
+    async fn observe(&mut self, spec: &ValidSpec) -> Result<Observed, BackendError> {
         let cx = &mut self.cx;
-        let facts = Box::pin(gather(cx, &self.ctx.members, self.memory)).await?;
-        let observed = resolve(cluster, &cx.status(), &facts);
+        let facts = Box::pin(gather(cx, &self.ctx.members, self.cache)).await?;
+        let observed = resolve(spec, &cx.status(), &facts);
         // A slot is granted, not observed: all ensembles compete for it with their plans.
-        let turn = self.ctx.turns.of(cluster, cx.desired, &observed);
+        let turn = self.ctx.turns.of(spec, cx.desired, &observed);
         Ok(Observed { turn, ..observed })
     }
 
@@ -60,25 +60,25 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
                 with_wrong_manifest(status, &before, generation, &words, cx.now)
             }
             None => ZooKeeperEnsembleStatus {
-                accepted_spec: Some(accepted_text(cx.cluster)),
+                accepted_spec: Some(accepted_text(cx.spec)),
                 ..status.clone()
             },
         };
-        let written = write_status(self.ctx, &cx.ensemble, self.memory, status, cx.now).await?;
+        let written = write_status(self.ctx, &cx.ensemble, self.cache, status, cx.now).await?;
         if let Some(written) = written {
             cx.ensemble = written;
             for notice in notices(&before, status) {
                 self.ctx.events.tell(&cx.ensemble, notice).await;
             }
         }
-        self.memory.last_pass.note(status, cx.now);
+        self.cache.last_pass.note(status, cx.now);
         Ok(())
     }
 
     async fn shed(&mut self, round: &Round) -> Result<(), BackendError> {
         let (cx, members) = (&self.cx, &self.ctx.members);
         let password = secrets::super_password(cx).await?;
-        let ways = self.memory.certificates.contacts(cx);
+        let ways = self.cache.certificates.contacts(cx);
         cx.fence.check("moving clients")?;
         let told = operator_reconcile::shed::all(round, &ways, |it, order| {
             members.shed(it, &password, order)
@@ -88,14 +88,14 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
 
     async fn execute(
         &mut self,
-        _: &Cluster,
+        _: &ValidSpec,
         _: &Desired,
         observed: &Observed,
         step: &Step,
     ) -> Result<(), BackendError> {
         let restarts = !step.restarts().is_empty();
         for id in step.restarts() {
-            boxed(|| self.memory.pods.check_restart(&self.cx, observed, *id)).await?;
+            boxed(|| self.cache.pods.check_restart(&self.cx, observed, *id)).await?;
         }
         if restarts {
             Box::pin(sasl::update(&self.cx)).await?;
@@ -104,14 +104,14 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         self.ctx.crash.before(step.kind());
         // Without optimization, nested futures are large enough to overflow a stack.
         let taken = boxed(|| self.take(observed, step)).await;
-        self.memory.failed_steps.note(&self.cx, step, &taken);
+        self.cache.failed_steps.note(&self.cx, step, &taken);
         let refused = |error: &BackendError| error.class() == Class::Refused;
         let is_refused = taken.as_ref().is_err_and(refused);
-        self.memory.volumes.refused = step.volume_request().filter(|_| is_refused);
-        self.memory.certificates.has_failed = matches!(step, Step::Certify(_)) && taken.is_err();
+        self.cache.volumes.refused = step.volume_request().filter(|_| is_refused);
+        self.cache.certificates.has_failed = matches!(step, Step::Certify(_)) && taken.is_err();
         if restarts {
             // Even after an error the pod may be ending.
-            self.memory.password.restart_wait();
+            self.cache.password.restart_wait();
         }
         taken?;
         self.ctx.crash.after(step.kind());
@@ -123,19 +123,19 @@ impl<M: Members> KubernetesBackend<'_, M> {
     /// Says in the status that the ensemble cannot be observed, if that lasts for more than a
     /// moment. Returns true if it does.
     pub(crate) async fn report(&mut self, error: &BackendError) -> Result<bool, BackendError> {
-        let (cx, is_lasting) = (&self.cx, self.memory.failures.is_lasting(error.class()));
+        let (cx, is_lasting) = (&self.cx, self.cache.failures.is_lasting(error.class()));
         if is_lasting {
-            let status = unobserved(&cx.ensemble, cx.cluster, error, cx.now);
-            write_status(self.ctx, &cx.ensemble, self.memory, &status, cx.now).await?;
+            let status = unobserved(&cx.ensemble, cx.spec, error, cx.now);
+            write_status(self.ctx, &cx.ensemble, self.cache, &status, cx.now).await?;
         }
         Ok(is_lasting)
     }
 
     /// Publishes an event for a step, once.
     async fn tell_step(&mut self, observed: &Observed, step: &Step) {
-        let cause = Cause::of(self.cx.cluster, self.cx.desired, observed, step);
+        let cause = Cause::of(self.cx.spec, self.cx.desired, observed, step);
         let words = step.explained(cause.as_ref());
-        if self.memory.published_step.as_ref() == Some(&words) {
+        if self.cache.published_step.as_ref() == Some(&words) {
             return;
         }
         let notice = Notice {
@@ -146,19 +146,19 @@ impl<M: Members> KubernetesBackend<'_, M> {
             member: step.member(),
         };
         self.ctx.events.tell(&self.cx.ensemble, notice).await;
-        self.memory.published_step = Some(words);
+        self.cache.published_step = Some(words);
     }
 
     /// Sends the requests of one step.
     async fn take(&mut self, observed: &Observed, step: &Step) -> Result<(), BackendError> {
-        let (cx, memory) = (&self.cx, &mut *self.memory);
+        let (cx, cache) = (&self.cx, &mut *self.cache);
         match step {
             // The membership itself is already in the status.
             Step::Bootstrap { voters, observers } => boxed(|| found(cx, voters, observers)).await,
             Step::Start { ids } => {
                 let secrets =
-                    boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
-                boxed(|| memory.pods.start(cx, observed, ids, &secrets)).await
+                    boxed(|| cache.certificates.server_secrets(cx, &mut cache.session)).await?;
+                boxed(|| cache.pods.start(cx, observed, ids, &secrets)).await
             }
             Step::Create { ids, role } => {
                 // A quota that refuses one claim would refuse the others, too.
@@ -172,8 +172,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
             | Step::Promote { version, .. }
             | Step::Rename { version }
             | Step::Seat(SeatStep::Rename(version)) => {
-                let address_of = |id| cx.settings.address(cx.cluster, id);
-                let lines = written_by(step, cx.cluster, observed, address_of);
+                let address_of = |id| cx.settings.address(cx.spec, id);
+                let lines = written_by(step, cx.spec, observed, address_of);
                 let change = rewrite(&lines, *version);
                 boxed(|| self.reconfigure(observed, &change)).await
             }
@@ -194,29 +194,27 @@ impl<M: Members> KubernetesBackend<'_, M> {
             // Its file is rewritten when it starts. Until then the old file shows that this is
             // still to be done.
             Step::Restart { .. } | Step::RestartObservers { .. } => {
-                boxed(|| memory.pods.restart(cx, observed, step.restarts())).await
+                boxed(|| cache.pods.restart(cx, observed, step.restarts())).await
             }
             Step::MoveLeader { to } => boxed(|| self.move_leader(observed, *to)).await,
             Step::Resize { id } => {
                 let secrets =
-                    boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
+                    boxed(|| cache.certificates.server_secrets(cx, &mut cache.session)).await?;
                 // The file must match the resized pod, even while other members stay behind.
-                boxed(|| pods::write_config(cx, cx.cluster.clone(), observed, *id, &secrets))
-                    .await?;
+                boxed(|| pods::write_config(cx, cx.spec.clone(), observed, *id, &secrets)).await?;
                 boxed(|| in_place::resize(cx, observed, *id)).await
             }
-            Step::Withdraw { ids } => boxed(|| in_place::withdraw(cx, observed, ids)).await,
-            Step::Certify(step) => boxed(|| memory.certificates.certify(cx, step)).await,
+            Step::Certify(step) => boxed(|| cache.certificates.certify(cx, step)).await,
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) | Step::Enlist { .. } | Step::PromoteStandby => {
                 Ok(())
             }
-            Step::Seat(step) => boxed(|| memory.seats.take(cx, &self.ctx.members, step)).await,
+            Step::Seat(step) => boxed(|| cache.take_over.take(cx, &self.ctx.members, step)).await,
             Step::Seed { .. } => boxed(|| recovery::seed(cx, observed)).await,
             Step::WithdrawSeed => boxed(|| recovery::withdraw_seed(cx)).await,
             Step::Render { ids } => {
                 let secrets =
-                    boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
+                    boxed(|| cache.certificates.server_secrets(cx, &mut cache.session)).await?;
                 for id in ids {
                     boxed(|| pods::render(cx, observed, *id, &secrets)).await?;
                 }
@@ -231,17 +229,17 @@ impl<M: Members> KubernetesBackend<'_, M> {
         change: &Change,
     ) -> Result<(), BackendError> {
         let cx = &self.cx;
-        self.memory.shared.protect_voters(cx, observed).await?;
+        self.cache.shared.protect_voters(cx, observed).await?;
         stopping::check_all_stay(cx).await?;
         let password = secrets::super_password(cx).await?;
         let contacts = self.contacts_for_change(leader_first(observed))?;
         match self.as_superuser(&contacts, &password, change).await {
             Err(ReconfigError::Refused(NO_AUTH)) => {
-                self.memory.password.note(cx, observed, password);
+                self.cache.password.note(cx, observed, password);
                 if observed.password_overdue {
                     claims::take_back(cx, observed, &change.leaving).await?;
                 }
-                let secret = names::super_secret(&cx.cluster.name);
+                let secret = names::super_secret(&cx.spec.name);
                 Err(BackendError::Refused(format!(
                     "the members reject the password in Secret {secret}, because they were started with another one; \
                      one of them is restarted with it as soon as the others can form a quorum"
@@ -249,7 +247,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             }
             outcome => {
                 // The password may have been accepted even if the answer was lost.
-                self.memory.password.restart_wait();
+                self.cache.password.restart_wait();
                 Ok(outcome?)
             }
         }
@@ -260,7 +258,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         let leader = self.contacts_for_change(observed.leader().into_iter())?;
         let outcome = self.ctx.members.move_leader(&leader, &password, to).await;
         if let Err(MoveError::Password) = outcome {
-            self.memory.password.note(&self.cx, observed, password);
+            self.cache.password.note(&self.cx, observed, password);
         }
         Ok(outcome?)
     }
@@ -322,7 +320,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         &self,
         ids: impl Iterator<Item = ServerId>,
     ) -> Result<Vec<Contact>, ApiError> {
-        let ways = self.memory.certificates.contacts(&self.cx);
+        let ways = self.cache.certificates.contacts(&self.cx);
         let best = ids.filter_map(|id| ways.get(&id)?.first().cloned());
         self.cx.fence.check("changing the membership")?;
         Ok(best.collect())

@@ -18,8 +18,8 @@ use crate::crd::tls::IssuerRef;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::certificate::Certificate;
 use crate::kubernetes::objects::{alias, names};
+use crate::kubernetes::objects_view::{ask_at, health, stages};
 use crate::kubernetes::parts::secrets::{self, ServerSecrets, SessionSecret, files};
-use crate::kubernetes::seen::{ask_at, health, stages};
 use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::observed::certificates::{CertStep, Certificates, Holder};
@@ -53,7 +53,7 @@ impl CertCache {
 
     /// Reads the Secrets and Certificates, unless they are known well enough.
     pub(crate) async fn read(&mut self, cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
-        let (tls, status) = (&cx.cluster.tls, cx.ensemble.status.as_ref());
+        let (tls, status) = (&cx.spec.tls, cx.ensemble.status.as_ref());
         let had_requests = status
             .and_then(|it| it.tls.as_ref())
             .is_some_and(|it| it.cert_manager);
@@ -79,7 +79,7 @@ impl CertCache {
                 return Ok(());
             }
         }
-        let name = names::servers_secret(&cx.cluster.name);
+        let name = names::servers_secret(&cx.spec.name);
         let found = secrets::metadata(cx, &name).await.map_err(in_the_way)?;
         self.lacks_servers_secret = found.is_none();
         if tls.issuer.is_some() && tls.is_used() || had_requests {
@@ -97,13 +97,13 @@ impl CertCache {
         found: &Observed,
     ) -> BTreeSet<ServerId> {
         let members = found.members.iter().filter(|_| self.lacks_servers_secret);
-        let lacking = members.filter(|(_, it)| cx.cluster.tls.has_secret_files_at(&it.stages));
+        let lacking = members.filter(|(_, it)| cx.spec.tls.has_secret_files_at(&it.stages));
         lacking.map(|(id, _)| *id).collect()
     }
 
     /// True if clients could not verify a member under this name.
     pub(crate) fn lacks_name(&self, cx: &EnsembleApi<'_>, id: ServerId, name: &String) -> bool {
-        cx.cluster.tls.stage.clients != Clients::Plain
+        cx.spec.tls.stage.clients != Clients::Plain
             && self.store.lacks_name(Holder::Member(id), name)
     }
 
@@ -114,12 +114,12 @@ impl CertCache {
         observed: &Observed,
         loaded: &Reports,
     ) -> Certificates {
-        let (cluster, domain) = (cx.cluster, &cx.settings.cluster_domain);
-        let mut services = names::service_hosts(&cluster.name, &cluster.namespace, domain);
-        services.extend(alias::certified_names(cluster, domain));
+        let (spec, domain) = (cx.spec, &cx.settings.cluster_domain);
+        let mut services = names::service_hosts(&spec.name, &spec.namespace, domain);
+        services.extend(alias::certified_names(spec, domain));
         Certificates {
             has_failed: self.has_failed,
-            ..review(cluster, &self.store, observed, loaded, &services, cx.now)
+            ..review(spec, &self.store, observed, loaded, &services, cx.now)
         }
     }
 
@@ -130,16 +130,16 @@ impl CertCache {
         session: &mut SessionSecret,
     ) -> Result<ServerSecrets, BackendError> {
         let found = secrets::for_servers(cx, session).await?;
-        self.lacks_servers_secret &= !cx.cluster.tls.has_secret_files();
+        self.lacks_servers_secret &= !cx.spec.tls.has_secret_files();
         Ok(found)
     }
 
     /// The ways to each member, the best one first. They lead to the pods' own addresses, since DNS
     /// may lag behind.
     pub(crate) fn contacts(&self, cx: &EnsembleApi<'_>) -> BTreeMap<ServerId, Vec<Contact>> {
-        let host = names::certified_host(&cx.cluster.name, &cx.cluster.namespace);
+        let host = names::certified_host(&cx.spec.name, &cx.spec.namespace);
         let ways = |(id, address): (ServerId, String)| {
-            let stages = stages::of_member(&cx.cluster.name, id, &cx.seen);
+            let stages = stages::of_member(&cx.spec.name, id, &cx.seen);
             (id, self.store.contacts(&address, &host, &stages))
         };
         ask_at(&cx.seen).into_iter().map(ways).collect()
@@ -162,12 +162,12 @@ impl CertCache {
             | CertStep::Distrust(_)
             | CertStep::Forget(_) => {}
         }
-        let changed = self.store.after(cx.cluster, step, cx.now)?;
+        let changed = self.store.after(cx.spec, step, cx.now)?;
         let concerns_members = changed
             .iter()
             .any(|(which, _)| *which == CertSecret::Members);
         for (which, files) in changed {
-            let name = names::tls_secret(&cx.cluster.name, which);
+            let name = names::tls_secret(&cx.spec.name, which);
             let written = secrets::write(cx, &name, self.secrets.get(&which), files).await?;
             self.remember(which, Some(written));
         }
@@ -189,7 +189,7 @@ impl CertCache {
         cx: &EnsembleApi<'_>,
         which: CertSecret,
     ) -> Result<(), BackendError> {
-        let name = names::tls_secret(&cx.cluster.name, which);
+        let name = names::tls_secret(&cx.spec.name, which);
         let there = secrets::metadata(cx, &name).await.map_err(in_the_way)?;
         let known = self.secrets.get(&which);
         if there.as_ref().map(version) == known.map(version) {
@@ -225,7 +225,7 @@ impl CertCache {
             unanswered.extend((!certificate.is_ready()).then_some(holder));
             requests.extend(certificate.request().map(|it| (holder, it)));
             let name = certificate.name_any();
-            let issuer = cx.cluster.tls.issuer.as_ref();
+            let issuer = cx.spec.tls.issuer.as_ref();
             // Until cert-manager has answered a changed request, the Secret holds a certificate of
             // the previous issuer.
             let is_answer = |it: ObjectMeta| issuer.is_some_and(|issuer| is_issued_by(&it, issuer));
@@ -248,7 +248,7 @@ impl CertCache {
 async fn list_certificates(
     cx: &EnsembleApi<'_>,
 ) -> Result<Vec<(Holder, Certificate)>, BackendError> {
-    let name = &cx.cluster.name;
+    let name = &cx.spec.name;
     let found = match cx.list("Certificates").await {
         Ok(found) => found,
         Err(error) if error.class == Class::Outdated => Vec::new(),
@@ -264,9 +264,9 @@ async fn request(
     wanted: &BTreeMap<Holder, Vec<String>>,
 ) -> Result<(), BackendError> {
     let request =
-        |(holder, names): (&Holder, &Vec<String>)| Some((*holder, Request::of(cx.cluster, names)?));
+        |(holder, names): (&Holder, &Vec<String>)| Some((*holder, Request::of(cx.spec, names)?));
     for (holder, request) in wanted.iter().filter_map(request) {
-        let certificate = Certificate::new(&cx.ensemble, cx.cluster, holder, &request);
+        let certificate = Certificate::new(&cx.ensemble, cx.spec, holder, &request);
         let name = certificate.name_any();
         // cert-manager would overwrite a foreign Secret of this name.
         secrets::metadata(cx, &name).await?;

@@ -1,4 +1,4 @@
-//! The context of a pass: the means to act, and the memory from one pass to the next.
+//! The context of a pass: the means to act, and the cache from one pass to the next.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,13 +22,13 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
 use crate::kubernetes::api::events::Events;
 use crate::kubernetes::api::lease::Fence;
+use crate::kubernetes::objects_view::ObjectsView;
 use crate::kubernetes::parts::bucket_keys::BucketKeys;
 use crate::kubernetes::parts::secrets::SessionSecret;
 use crate::kubernetes::parts::tasks::ShipperPod;
 use crate::kubernetes::schedule::update_slots::UpdateSlots;
-use crate::kubernetes::seen::Seen;
-use crate::kubernetes::sites::at_home::Offers;
-use crate::kubernetes::sites::at_site::Carried;
+use crate::kubernetes::sites::at_home::SiteSecrets;
+use crate::kubernetes::sites::at_site::HomeSecret;
 use crate::kubernetes::take_over::Source;
 use crate::status::{LastPass, Now};
 
@@ -71,15 +71,16 @@ impl<M> Context<M> {
 #[derive(Clone, Debug, Default)]
 pub struct View {
     /// Pods, claims and nodes.
-    pub seen: Seen,
+    pub seen: ObjectsView,
     /// All other objects.
     pub owned: Owned,
 }
 
-/// The memory of one ensemble. Safety never depends on it, since it is lost when the operator ends.
+/// What one reconcile of an ensemble leaves for the next. Safety never depends on it, since it is
+/// lost when the operator ends.
 #[derive(Debug, Default)]
-pub struct Memory {
-    /// UID of the ensemble. A new one of the same name starts with an empty memory.
+pub struct ReconcileCache {
+    /// UID of the ensemble. A new one of the same name starts with an empty cache.
     pub(crate) uid: Option<String>,
     /// The object as it was after our last write of the status.
     pub(crate) written: Written,
@@ -106,9 +107,9 @@ pub struct Memory {
     pub(crate) shipper: ShipperPod,
     pub(crate) seed_keys: BucketKeys,
     pub(crate) aliases: Aliases,
-    pub(crate) seats: Source,
-    pub(crate) offers: Offers,
-    pub(crate) carried: Carried,
+    pub(crate) take_over: Source,
+    pub(crate) site_secrets: SiteSecrets,
+    pub(crate) home_secret: HomeSecret,
 }
 
 /// Our last write of an object, remembered while the cache still shows a version that it replaced.

@@ -7,8 +7,8 @@ use kube::{Api, Client, ResourceExt};
 
 use crate::backend::Class;
 use crate::kubernetes::api::{ApiError, call};
-use crate::kubernetes::seen::{Seen, outgoing};
-use crate::wanted::cluster::Cluster;
+use crate::kubernetes::objects_view::{ObjectsView, outgoing};
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The answers for one generation of the manifest, by class.
 #[derive(Debug, Default)]
@@ -18,24 +18,23 @@ pub(crate) struct DefaultClass {
 }
 
 impl DefaultClass {
-    /// Fills in [`Cluster::default_classes`].
+    /// Fills in [`ValidSpec::default_classes`].
     pub(super) async fn complete(
         &mut self,
         client: &Client,
-        cluster: &mut Cluster,
-        seen: &Seen,
+        spec: &mut ValidSpec,
+        seen: &ObjectsView,
     ) -> Result<(), ApiError> {
-        if self.generation != cluster.generation {
-            self.generation = cluster.generation;
+        if self.generation != spec.generation {
+            self.generation = spec.generation;
             self.answers.clear();
         }
-        for name in outgoing::unnamed_classes(cluster, seen) {
+        for name in outgoing::unnamed_classes(spec, seen) {
             if !self.answers.contains_key(name) {
                 self.answers
                     .insert(name.into(), Box::pin(is_default(client, name)).await?);
             }
-            cluster
-                .default_classes
+            spec.default_classes
                 .extend(self.answers[name].then(|| name.to_owned()));
         }
         Ok(())

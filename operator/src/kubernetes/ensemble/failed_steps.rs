@@ -21,7 +21,7 @@ impl FailedSteps {
         done: &Result<(), BackendError>,
     ) {
         match done.as_ref().is_err_and(|it| it.class() != Class::Outdated) {
-            true => self.0.insert(step.kind(), (cx.cluster.generation, cx.now)),
+            true => self.0.insert(step.kind(), (cx.spec.generation, cx.now)),
             false => self.0.remove(step.kind()),
         };
     }
@@ -29,7 +29,7 @@ impl FailedSteps {
     /// The value of `Observed::failed_steps`. An edit may be the fix, so it ends the pause.
     pub(super) fn recent(&self, cx: &EnsembleApi<'_>) -> Vec<&'static str> {
         let recent = self.0.iter().filter(|(_, (generation, at))| {
-            *generation == cx.cluster.generation && cx.now < *at + PAUSE
+            *generation == cx.spec.generation && cx.now < *at + PAUSE
         });
         recent.map(|(kind, _)| *kind).collect()
     }

@@ -10,9 +10,9 @@ use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::{names, pod, requests};
-use crate::kubernetes::seen::by_name;
+use crate::kubernetes::objects_view::by_name;
 use crate::membership::{Role, ServerId};
-use crate::observed::{Member, Observed, Withdrawal};
+use crate::observed::{Member, Observed};
 use crate::plan::out_of_services;
 use crate::plan::zones::near_servers;
 use crate::wanted::live::{self, Facts};
@@ -32,7 +32,7 @@ pub(crate) async fn resize(
     };
     let new = pod::pod(
         &cx.ensemble,
-        cx.cluster,
+        cx.spec,
         cx.desired,
         cx.settings,
         id,
@@ -89,7 +89,7 @@ pub(crate) async fn update_live_keys(
     observed: &Observed,
 ) -> Result<(), BackendError> {
     let (near, is_whole) = (
-        near_servers(cx.cluster, cx.desired, observed),
+        near_servers(cx.spec, cx.desired, observed),
         observed.is_whole(),
     );
     edit_files(cx, observed, |file, member| {
@@ -99,7 +99,7 @@ pub(crate) async fn update_live_keys(
             .filter(|_| member.role == Role::Observer);
         let sites = observed.admitted_sites(member.role);
         let facts = Facts {
-            cluster: cx.cluster,
+            spec: cx.spec,
             zone: zone.map(String::as_str),
             near_servers: near.map(String::as_str),
             sites: sites.as_deref(),
@@ -117,7 +117,7 @@ pub(crate) async fn edit_files(
     edited: impl Fn(&str, &Member) -> Option<String>,
 ) -> Result<(), BackendError> {
     for (id, member) in observed.members.iter().filter(|(_, it)| it.may_run()) {
-        let name = names::member_config(&cx.cluster.name, *id);
+        let name = names::member_config(&cx.spec.name, *id);
         let Some(config) = by_name(&cx.seen.configs, &name).filter(|it| cx.owns(*it)) else {
             continue;
         };
@@ -146,7 +146,7 @@ pub(crate) async fn edit_files(
 
 /// Marks these members' pods as leaving, after the others as staying. The Services then select by
 /// that mark.
-pub(crate) async fn withdraw(
+async fn withdraw(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
     ids: &[ServerId],
@@ -163,20 +163,16 @@ pub(crate) async fn withdraw(
     Ok(())
 }
 
-/// Takes silent members out of the Services, and puts back those that answer again or are not to
-/// stop after all.
+/// Takes silent members out of the Services, and puts back those that answer again.
 pub(crate) async fn update_withdrawals(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
 ) -> Result<(), BackendError> {
-    let (out, mut new) = (
-        out_of_services(cx.cluster, cx.desired, observed),
-        Vec::new(),
-    );
+    let (out, mut new) = (out_of_services(cx.spec, cx.desired, observed), Vec::new());
     for (id, member) in &observed.members {
-        match (member.pod.withdrawal, out.contains(id), cx.pod_seen(*id)) {
-            (Withdrawal::None, true, _) => new.push(*id),
-            (Withdrawal::Begun | Withdrawal::Done, false, Some(pod)) => mark(cx, pod, true).await?,
+        match (member.pod.is_withdrawn, out.contains(id), cx.pod_seen(*id)) {
+            (false, true, _) => new.push(*id),
+            (true, false, Some(pod)) => mark(cx, pod, true).await?,
             _ => {}
         }
     }

@@ -37,7 +37,7 @@ impl Labels {
             .configs
             .iter()
             .map(AsRef::as_ref)
-            .filter(|it| cx.owns(*it) && it.name_any() != cx.cluster.name);
+            .filter(|it| cx.owns(*it) && it.name_any() != cx.spec.name);
         let files = Vec::from_iter(files.filter(|it| changes(cx, *it).is_some()));
         let mut outcome = Ok(());
         if self.is_due || !claims.is_empty() || !files.is_empty() {
@@ -51,13 +51,13 @@ impl Labels {
 }
 
 async fn update_unwatched(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
-    let ensemble = &cx.cluster.name;
+    let ensemble = &cx.spec.name;
     let mut all = vec![
         names::super_secret(ensemble),
         names::servers_secret(ensemble),
     ];
     all.extend(
-        cx.cluster
+        cx.spec
             .sasl
             .as_ref()
             .map(|it| sasl::secret_name(ensemble, it)),
@@ -71,7 +71,7 @@ async fn update_unwatched(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
             secrets::write(cx, name, Some(&secret.metadata), secrets::files(&secret)).await?;
         }
     }
-    if cx.cluster.tls.issuer.is_some() {
+    if cx.spec.tls.issuer.is_some() {
         patch_each(
             cx,
             cx.list::<Certificate>("Certificates")
@@ -109,6 +109,6 @@ async fn patch_each<K: Namespaced>(
 
 fn changes(cx: &EnsembleApi<'_>, object: &impl Resource) -> Option<Value> {
     let mut wanted = object.meta().clone();
-    common::update(&mut wanted, cx.cluster);
+    common::update(&mut wanted, cx.spec);
     (wanted != *object.meta()).then(|| difference(&json!(object.meta()), json!(wanted)))
 }

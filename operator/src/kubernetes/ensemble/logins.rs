@@ -15,9 +15,9 @@ use super::password::Passwords;
 use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::objects_view::health;
 use crate::kubernetes::parts::secrets::SessionSecret;
 use crate::kubernetes::parts::{sasl, secrets};
-use crate::kubernetes::seen::health;
 use crate::observed::Observed;
 use crate::status::Now;
 use crate::wanted::render::with_super_digest;
@@ -64,17 +64,12 @@ impl Logins {
         passwords: &Passwords,
         session: &mut SessionSecret,
     ) -> Result<(), BackendError> {
-        let cluster = cx.cluster;
-        let mut secrets = vec![names::super_secret(&cluster.name)];
+        let spec = cx.spec;
+        let mut secrets = vec![names::super_secret(&spec.name)];
         // This one is made from the first, and is put back if it is lost.
-        let servers_secret = names::servers_secret(&cluster.name);
-        secrets.extend(
-            cluster
-                .tls
-                .has_secret_files()
-                .then(|| servers_secret.clone()),
-        );
-        secrets.extend(cluster.sasl.as_ref().map(|it| it.secret_name.clone()));
+        let servers_secret = names::servers_secret(&spec.name);
+        secrets.extend(spec.tls.has_secret_files().then(|| servers_secret.clone()));
+        secrets.extend(spec.sasl.as_ref().map(|it| it.secret_name.clone()));
         let is_thorough = self.looks.is_multiple_of(THOROUGH_EVERY);
         // After an error nothing counts as known, so that the next look reads all and tries again.
         let known = std::mem::take(&mut self.versions);

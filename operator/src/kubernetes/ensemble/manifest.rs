@@ -4,35 +4,35 @@
 use std::sync::Arc;
 
 use super::boxed;
-use super::context::{Context, Memory};
+use super::context::{Context, ReconcileCache};
 use super::status::accepted;
 use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
-use crate::kubernetes::seen::{Seen, outgoing, stages};
+use crate::kubernetes::objects_view::{ObjectsView, outgoing, stages};
 use crate::kubernetes::take_over::progress::progress;
 use crate::resolve::resume;
 use crate::status::Now;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::accepted::{accepted_in_format_1, has_same_overrides, validate_after};
 use crate::wanted::desired::desired;
-use crate::wanted::earlier::{accepted_by_first_release, has_same_overrides, validate_after};
 use crate::wanted::edit::Edit;
 use crate::wanted::memory::Limit;
+use crate::wanted::valid_spec::ValidSpec;
 use crate::wanted::validate::{Problem, backup_on_kubernetes, beyond_the_pod};
 
 /// The manifest in force, if one was ever accepted, and the problems of the current one.
 pub(super) async fn in_force<M>(
     ctx: &Context<M>,
     ensemble: &Arc<ZooKeeperEnsemble>,
-    seen: &Seen,
-    memory: &mut Memory,
+    seen: &ObjectsView,
+    cache: &mut ReconcileCache,
     now: Now,
-) -> Result<(Option<Cluster>, Option<String>), ApiError> {
-    let stored = accepted(ensemble).map(|it| it.or_else(|| accepted_by_first_release(ensemble)));
+) -> Result<(Option<ValidSpec>, Option<String>), ApiError> {
+    let stored = accepted(ensemble).map(|it| it.or_else(|| accepted_in_format_1(ensemble)));
     let before = stored.as_ref().ok().and_then(Option::as_ref);
-    let resumed = |mut it: Cluster| {
+    let resumed = |mut it: ValidSpec| {
         it.recall_site_ids(seen.files());
         // Without the record of a take-over, not even the last valid manifest can be followed.
         let progress = progress(ensemble, &it, seen).ok()?;
@@ -45,8 +45,8 @@ pub(super) async fn in_force<M>(
     };
     let mut current = validate_after(ensemble, before);
     if let Ok(it) = &mut current {
-        memory.default_class.complete(&ctx.client, it, seen).await?;
-        boxed(|| memory.carried.complete(&ctx.client, ensemble, it, now)).await?;
+        cache.default_class.complete(&ctx.client, it, seen).await?;
+        boxed(|| cache.home_secret.complete(&ctx.client, ensemble, it, now)).await?;
     }
     let current = current.and_then(|it| checked(&ctx.settings, ensemble, before, seen, it));
     let mut problems = match current.map(resumed) {
@@ -55,7 +55,7 @@ pub(super) async fn in_force<M>(
             let edit = before
                 .zip(current.as_ref())
                 .and_then(|(old, new)| Edit::between(old, new));
-            let (Some(edit), Some(cluster)) = (edit, &current) else {
+            let (Some(edit), Some(spec)) = (edit, &current) else {
                 return Ok((current, None));
             };
             let cx = EnsembleApi {
@@ -63,12 +63,12 @@ pub(super) async fn in_force<M>(
                 fence: &ctx.fence,
                 settings: &ctx.settings,
                 ensemble: Arc::clone(ensemble),
-                cluster,
-                desired: &desired(cluster),
+                spec,
+                desired: &desired(spec),
                 seen: seen.clone(),
                 now,
             };
-            match boxed(|| memory.verdict.refusal(&cx, &edit)).await? {
+            match boxed(|| cache.verdict.refusal(&cx, &edit)).await? {
                 None => return Ok((current, None)),
                 Some(refusal) => vec![refusal],
             }
@@ -79,8 +79,8 @@ pub(super) async fn in_force<M>(
         None
     });
     if let Some(it) = &mut before {
-        memory.default_class.complete(&ctx.client, it, seen).await?;
-        boxed(|| memory.carried.complete(&ctx.client, ensemble, it, now)).await?;
+        cache.default_class.complete(&ctx.client, it, seen).await?;
+        boxed(|| cache.home_secret.complete(&ctx.client, ensemble, it, now)).await?;
     }
     Ok((before.and_then(resumed), Some(problems.join("; "))))
 }
@@ -89,20 +89,20 @@ pub(super) async fn in_force<M>(
 fn checked(
     settings: &Settings,
     ensemble: &ZooKeeperEnsemble,
-    before: Option<&Cluster>,
-    seen: &Seen,
-    cluster: Cluster,
-) -> Result<Cluster, Vec<Problem>> {
+    before: Option<&ValidSpec>,
+    seen: &ObjectsView,
+    spec: ValidSpec,
+) -> Result<ValidSpec, Vec<Problem>> {
     let mut problems = backup_on_kubernetes(ensemble, settings.any_pod_overrides);
-    if !settings.any_pod_overrides && !before.is_some_and(|it| has_same_overrides(&cluster, it)) {
+    if !settings.any_pod_overrides && !before.is_some_and(|it| has_same_overrides(&spec, it)) {
         problems.extend(beyond_the_pod(&ensemble.spec));
     }
-    problems.extend(progress(ensemble, &cluster, seen).err());
+    problems.extend(progress(ensemble, &spec, seen).err());
     if let (Some(before), Some(status)) = (before, &ensemble.status) {
-        problems.extend(outgoing::check_edit(before, &cluster, status, seen));
+        problems.extend(outgoing::check_edit(before, &spec, status, seen));
         for limit in [Limit::Container(names::CONTAINER), Limit::Config] {
-            problems.extend(limit.check_edit(before, &cluster, status));
+            problems.extend(limit.check_edit(before, &spec, status));
         }
     }
-    problems.is_empty().then_some(cluster).ok_or(problems)
+    problems.is_empty().then_some(spec).ok_or(problems)
 }

@@ -1,6 +1,6 @@
 //! [`pass`] looks at one ensemble and takes at most one step. `gather` asks all questions, and
 //! `backend` hands the step to `pods`, `claims`, `certificates` or the members. `upkeep` has the
-//! updates outside the plan. Each part keeps its own piece of [`context::Memory`].
+//! updates outside the plan. Each part keeps its own piece of [`context::ReconcileCache`].
 
 mod admission;
 mod aliases;
@@ -21,7 +21,7 @@ mod ownership;
 pub mod pass;
 pub(super) mod password;
 mod pods;
-mod room;
+mod resource_quota;
 pub mod shared;
 pub(super) mod status;
 mod stopping;

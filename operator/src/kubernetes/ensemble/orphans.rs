@@ -6,17 +6,14 @@ use serde_json::json;
 use crate::backend::BackendError;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced};
 use crate::kubernetes::objects::names;
+use crate::kubernetes::objects_view::by_name;
 use crate::kubernetes::parts::claims::check_ensemble_is_current;
-use crate::kubernetes::seen::by_name;
 use crate::observed::Observed;
 
 pub(super) async fn adopt(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
     let mut outcome = Ok(());
     for id in observed.members.keys() {
-        let file = by_name(
-            &cx.seen.configs,
-            &names::member_config(&cx.cluster.name, *id),
-        );
+        let file = by_name(&cx.seen.configs, &names::member_config(&cx.spec.name, *id));
         outcome = outcome.and(adopt_one(cx, file).await);
         outcome = outcome.and(adopt_one(cx, cx.pod_seen(*id)).await);
     }

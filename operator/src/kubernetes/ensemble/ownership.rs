@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::context::{Context, Memory};
+use super::context::{Context, ReconcileCache};
 use super::status::patch_status;
 use crate::backend::BackendError;
 use crate::crd::status::KeeperStatus;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
+use crate::kubernetes::objects_view::health;
 use crate::kubernetes::schedule::queue::Key;
-use crate::kubernetes::seen::health;
 use crate::status::Now;
 
 /// True if this operator manages the ensemble. If another one is on record, asks it whether it is
@@ -22,14 +22,14 @@ use crate::status::Now;
 pub(crate) async fn check<M>(
     ctx: &Context<M>,
     ensemble: &Arc<ZooKeeperEnsemble>,
-    memory: &mut Memory,
+    cache: &mut ReconcileCache,
     now: Now,
 ) -> Result<bool, BackendError> {
     let Some(own) = &ctx.settings.operator else {
         return Ok(true);
     };
     let status = ensemble.status.clone().unwrap_or_default();
-    let ownership = ownership(status.keeper.as_ref(), own, memory.asked_keeper_at, now);
+    let ownership = ownership(status.keeper.as_ref(), own, cache.asked_keeper_at, now);
     if ownership != Ownership::Ours {
         ctx.turns.give_back(&Key::of(ensemble));
     }
@@ -41,8 +41,8 @@ pub(crate) async fn check<M>(
                 keeper: Some(question),
                 ..status
             };
-            patch_status(ctx, ensemble, memory, &status).await?;
-            memory.asked_keeper_at = Some(now);
+            patch_status(ctx, ensemble, cache, &status).await?;
+            cache.asked_keeper_at = Some(now);
             Ok(false)
         }
         Ownership::Theirs(other) => Err(BackendError::Refused(format!(

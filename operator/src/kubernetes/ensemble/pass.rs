@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 
 use super::backend::KubernetesBackend;
-use super::context::{Context, Memory, View};
+use super::context::{Context, ReconcileCache, View};
 use super::failures::{Failures, TELL_AFTER_FAILURES};
 use super::owned::{Owned, OwnedObject};
 use super::status::write_status;
@@ -22,9 +22,9 @@ use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::objects_view::{ObjectsView, id_of};
 use crate::kubernetes::parts::claims;
 use crate::kubernetes::schedule::queue::Key;
-use crate::kubernetes::seen::{Seen, id_of};
 use crate::kubernetes::take_over::deletion;
 use crate::membership::ServerId;
 use crate::monitor::board::Figures;
@@ -32,15 +32,15 @@ use crate::observed::Observed;
 use crate::plan::{Plan, Reason, next};
 use crate::reconcile;
 use crate::status::{INVALID_SPEC, Now, blocked};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The result of a pass.
 #[derive(Debug, Default)]
 pub struct Outcome {
     /// The manifest in force. `None` if there is nothing to do for the ensemble, because it is
     /// being deleted or has never been valid.
-    pub cluster: Option<Cluster>,
+    pub spec: Option<ValidSpec>,
     /// The plan; its `next` step was carried out.
     pub plan: Plan,
     /// The status as last written.
@@ -66,15 +66,15 @@ pub async fn pass<M: Members>(
     ctx: &Context<M>,
     ensemble: Arc<ZooKeeperEnsemble>,
     view: View,
-    memory: &mut Memory,
+    cache: &mut ReconcileCache,
     now: Now,
 ) -> Result<Outcome, BackendError> {
-    if memory.uid != ensemble.metadata.uid {
+    if cache.uid != ensemble.metadata.uid {
         // It is a new ensemble of the same name.
-        *memory = Memory::default();
-        memory.uid.clone_from(&ensemble.metadata.uid);
+        *cache = ReconcileCache::default();
+        cache.uid.clone_from(&ensemble.metadata.uid);
     }
-    let ensemble = memory.written.newest(ensemble);
+    let ensemble = cache.written.newest(ensemble);
     let is_going = deletion::goes_ahead(&ctx.client, &ctx.fence, &ensemble).await?;
     if is_going || ensemble.spec.update_policy.pause {
         ctx.turns.give_back(&Key::of(&ensemble));
@@ -83,17 +83,17 @@ pub async fn pass<M: Members>(
         // Its objects are garbage collected without our help.
         return Ok(Outcome::default());
     }
-    let outcome = boxed(|| attempt(ctx, Arc::clone(&ensemble), view, memory, now)).await;
+    let outcome = boxed(|| attempt(ctx, Arc::clone(&ensemble), view, cache, now)).await;
     match errors(&outcome).next() {
-        None => memory.failures = Failures::default(),
+        None => cache.failures = Failures::default(),
         Some(error) => {
-            if let Some(notice) = memory.failures.note(error) {
+            if let Some(notice) = cache.failures.note(error) {
                 ctx.events.tell(&ensemble, notice).await;
             }
         }
     }
-    memory.failures.count_step(own_error(&outcome));
-    if memory.failures.of_steps >= TELL_AFTER_FAILURES
+    cache.failures.count_step(own_error(&outcome));
+    if cache.failures.of_steps >= TELL_AFTER_FAILURES
         && outcome.as_ref().is_ok_and(Outcome::kept_a_member)
     {
         // Someone else's PodDisruptionBudget may never allow it. Waiting ensembles get the slot
@@ -118,13 +118,13 @@ fn own_error(pass: &Result<Outcome, BackendError>) -> Option<&BackendError> {
 
 /// How long to wait for the next pass if nothing happens before. A lasting error outside the plan
 /// must not slow down a repair.
-pub fn pause(outcome: &Result<Outcome, BackendError>, memory: &Memory) -> Duration {
+pub fn pause(outcome: &Result<Outcome, BackendError>, cache: &ReconcileCache) -> Duration {
     let is_outdated = |it: &&BackendError| it.class() == Class::Outdated;
     let error = own_error(outcome).or_else(|| errors(outcome).find(is_outdated));
     match (error.map(BackendError::class), outcome) {
         (Some(Class::Outdated | Class::Deposed), _) => PAUSE_OUTDATED,
         (Some(_), _) => {
-            let doublings = memory.failures.of_steps.saturating_sub(1).min(6);
+            let doublings = cache.failures.of_steps.saturating_sub(1).min(6);
             (PAUSE_ERROR * 2_u32.pow(doublings)).min(PAUSE_ERROR_MAX)
         }
         (None, Ok(outcome)) if outcome.done.is_some() => PAUSE_STEP,
@@ -142,7 +142,7 @@ async fn attempt<M: Members>(
     ctx: &Context<M>,
     mut ensemble: Arc<ZooKeeperEnsemble>,
     View { mut seen, owned }: View,
-    memory: &mut Memory,
+    cache: &mut ReconcileCache,
     now: Now,
 ) -> Result<Outcome, BackendError> {
     let mut is_live = false;
@@ -152,16 +152,16 @@ async fn attempt<M: Members>(
             .iter()
             .filter(|((kind, _), it)| kind == "Service" && is_ours(it));
         seen.services = services.map(|((_, name), _)| name.clone()).collect();
-        if is_going(&ensemble.metadata) || !ownership::check(ctx, &ensemble, memory, now).await? {
+        if is_going(&ensemble.metadata) || !ownership::check(ctx, &ensemble, cache, now).await? {
             return Ok(Outcome::default());
         }
         let before = ensemble.status.clone().unwrap_or_default();
-        let (cluster, problems) =
-            boxed(|| manifest::in_force(ctx, &ensemble, &seen, memory, now)).await?;
-        let Some(cluster) = &cluster else {
+        let (spec, problems) =
+            boxed(|| manifest::in_force(ctx, &ensemble, &seen, cache, now)).await?;
+        let Some(spec) = &spec else {
             let (generation, words) = (ensemble.metadata.generation, problems.unwrap_or_default());
             let status = blocked(&before, generation, INVALID_SPEC, &words, now);
-            write_status(ctx, &ensemble, memory, &status, now).await?;
+            write_status(ctx, &ensemble, cache, &status, now).await?;
             return Err(BackendError::Refused(words));
         };
         let cx = EnsembleApi {
@@ -169,22 +169,22 @@ async fn attempt<M: Members>(
             fence: &ctx.fence,
             settings: &ctx.settings,
             ensemble,
-            cluster,
-            desired: &desired(cluster),
+            spec,
+            desired: &desired(spec),
             seen,
             now,
         };
         if is_live {
-            memory.password.forget_if_outdated(&cx).await;
+            cache.password.forget_if_outdated(&cx).await;
         }
         let mut backend = KubernetesBackend {
             ctx,
             cx,
             problems: problems.as_deref(),
-            memory,
+            cache,
         };
         let observed = boxed(|| observe(&mut backend)).await?;
-        let plan = next(cluster, backend.cx.desired, &observed);
+        let plan = next(spec, backend.cx.desired, &observed);
         // Taking over the data of an earlier ensemble is not a step, but the status records it
         // permanently.
         if is_live || plan.next.is_none() && observed.claims_of == before.claims_of {
@@ -201,7 +201,7 @@ async fn attempt<M: Members>(
                 });
             }
         };
-        memory.certificates.prepare_for(plan.next.as_ref());
+        cache.certificates.prepare_for(plan.next.as_ref());
         is_live = true;
     }
 }
@@ -211,7 +211,7 @@ async fn attempt<M: Members>(
 async fn observe<M: Members>(
     backend: &mut KubernetesBackend<'_, M>,
 ) -> Result<Observed, BackendError> {
-    let observed = backend.observe(backend.cx.cluster).await;
+    let observed = backend.observe(backend.cx.spec).await;
     if let Err(error) = &observed
         && backend.report(error).await?
     {
@@ -221,9 +221,11 @@ async fn observe<M: Members>(
 }
 
 /// Reads the object, its pods, claims and ConfigMaps from the API server itself.
-async fn read_live(cx: &EnsembleApi<'_>) -> Result<(Arc<ZooKeeperEnsemble>, Seen), BackendError> {
-    let what = format!("reading {}", cx.cluster.name);
-    let live: ZooKeeperEnsemble = call(&what, cx.api().get(&cx.cluster.name)).await?;
+async fn read_live(
+    cx: &EnsembleApi<'_>,
+) -> Result<(Arc<ZooKeeperEnsemble>, ObjectsView), BackendError> {
+    let what = format!("reading {}", cx.spec.name);
+    let live: ZooKeeperEnsemble = call(&what, cx.api().get(&cx.spec.name)).await?;
     if live.uid() != cx.ensemble.uid() {
         return Err(ApiError::outdated(what, "it is a different ensemble of the same name").into());
     }
@@ -234,12 +236,12 @@ async fn read_live(cx: &EnsembleApi<'_>) -> Result<(Arc<ZooKeeperEnsemble>, Seen
         claims.extend(cx.get("claim", &name).await?);
     }
     let configs = cx.list("ConfigMaps").await?;
-    let seen = Seen {
+    let seen = ObjectsView {
         pods: pods.into_iter().map(Arc::new).collect(),
         claims: claims.into_iter().map(Arc::new).collect(),
         configs: configs.into_iter().map(Arc::new).collect(),
         nodes: cx.seen.nodes.clone(),
-        ..Seen::default()
+        ..ObjectsView::default()
     };
     Ok((Arc::new(live), seen))
 }
@@ -275,8 +277,8 @@ async fn finish<M: Members>(
     previous: &ZooKeeperEnsembleStatus,
     owned: &Owned,
 ) -> Result<Outcome, BackendError> {
-    let trouble = backend.memory.failures.last.clone();
-    let (cluster, now, trouble) = (backend.cx.cluster, backend.cx.now, trouble.as_deref());
+    let trouble = backend.cache.failures.last.clone();
+    let (spec, now, trouble) = (backend.cx.spec, backend.cx.now, trouble.as_deref());
     let say = &mut |plan: &Plan| {
         if let Some(step) = &plan.next {
             tracing::Span::current().record("step", step.kind());
@@ -286,9 +288,9 @@ async fn finish<M: Members>(
             tracing::info!("{words}");
         }
     };
-    let act = || reconcile::act(cluster, &mut backend, observed, previous, trouble, now, say);
+    let act = || reconcile::act(spec, &mut backend, observed, previous, trouble, now, say);
     let mut outcome = boxed(act).await?;
-    let (cx, memory) = (&backend.cx, backend.memory);
+    let (cx, cache) = (&backend.cx, backend.cache);
     if let (Some(_), Some(stored)) = (backend.problems, &cx.ensemble.status) {
         // Only the stored conditions say that the manifest is invalid.
         outcome.status.conditions.clone_from(&stored.conditions);
@@ -296,12 +298,12 @@ async fn finish<M: Members>(
         outcome.status.advice.clone_from(&stored.advice);
     }
     if outcome.plan.next.is_none() {
-        memory.published_step = None;
+        cache.published_step = None;
     }
     let observed = outcome.observed;
-    let shared = boxed(|| upkeep::run(backend.ctx, cx, &observed, owned, memory)).await;
+    let shared = boxed(|| upkeep::run(backend.ctx, cx, &observed, owned, cache)).await;
     Ok(Outcome {
-        cluster: Some(cluster.clone()),
+        spec: Some(spec.clone()),
         plan: outcome.plan,
         status: outcome.status,
         done: outcome.done,

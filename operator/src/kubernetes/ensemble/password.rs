@@ -8,8 +8,8 @@ use std::time::Duration;
 use kube::ResourceExt;
 
 use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::objects_view::health;
 use crate::kubernetes::parts::secrets;
-use crate::kubernetes::seen::health;
 use crate::observed::{Member, Observed};
 use crate::status::Now;
 

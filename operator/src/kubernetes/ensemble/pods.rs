@@ -7,25 +7,25 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
 
 use super::stopping::{delete, end};
-use super::{admission, room};
+use super::{admission, resource_quota};
 use crate::advice::Advice;
 use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::{member_config, names, pod, requests, sasl, zones};
+use crate::kubernetes::objects_view::quota::Quota;
+use crate::kubernetes::objects_view::{ObjectsView, condition, health, templates};
 use crate::kubernetes::parts::claims;
 use crate::kubernetes::parts::sasl::prepare_start;
 use crate::kubernetes::parts::secrets::ServerSecrets;
-use crate::kubernetes::seen::quota::Quota;
-use crate::kubernetes::seen::{Seen, condition, health, templates};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, TroubleKind};
 use crate::plan::{is_untried, stays_behind};
 use crate::status::Now;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::accepted;
 use crate::wanted::desired::desired;
-use crate::wanted::earlier;
+use crate::wanted::valid_spec::ValidSpec;
 use crate::wanted::working::Working;
 
 /// The memory of an ensemble's pods.
@@ -41,7 +41,7 @@ pub(crate) struct Pods {
     /// the fix.
     updating: BTreeSet<ServerId>,
     /// When lost nodes, pods without a node and running servers were first seen, see
-    /// [`Seen::first_seen`].
+    /// [`ObjectsView::first_seen`].
     first_seen: BTreeMap<Now, Now>,
     /// Since when members have not answered.
     silent: BTreeMap<ServerId, Now>,
@@ -67,7 +67,7 @@ struct Refused {
 
 impl Pods {
     /// Tells `seen` since when its conditions have lasted.
-    pub(crate) fn note_beginnings(&mut self, seen: &mut Seen, now: Now) {
+    pub(crate) fn note_beginnings(&mut self, seen: &mut ObjectsView, now: Now) {
         seen.first_seen = std::mem::take(&mut self.first_seen);
         seen.note_beginnings(now);
         self.first_seen.clone_from(&seen.first_seen);
@@ -197,7 +197,7 @@ impl Pods {
         observed: &Observed,
         id: ServerId,
         secrets: &ServerSecrets,
-        instead: Option<&Cluster>,
+        instead: Option<&ValidSpec>,
     ) -> Result<(), BackendError> {
         let started = Box::pin(self.start_one(cx, observed, id, secrets, instead)).await;
         let is_refused = started
@@ -208,8 +208,8 @@ impl Pods {
             .get(&id)
             .filter(|it| is_refused && it.tries > 0)
             .cloned();
-        let working = Working::of(cx.ensemble.status.as_ref(), cx.cluster)
-            .filter(|it| it != cx.cluster)
+        let working = Working::of(cx.ensemble.status.as_ref(), cx.spec)
+            .filter(|it| it != cx.spec)
             .map(Box::new);
         let (Some(refused), Some(working)) = (lasting, working) else {
             return started;
@@ -258,7 +258,7 @@ impl Pods {
         observed: &Observed,
         id: ServerId,
         secrets: &ServerSecrets,
-        instead: Option<&Cluster>,
+        instead: Option<&ValidSpec>,
     ) -> Result<(), BackendError> {
         if let Some(pod) = cx.pod_seen(id) {
             if condition::lacks_room_for_defaults(pod) {
@@ -278,34 +278,27 @@ impl Pods {
             true => None,
             // Another member is about to try the template, and no object shows that yet.
             false if !self.updating.is_empty() && is_untried(cx.desired, observed, id) => {
-                templates::last_working(&cx.ensemble, cx.cluster, &cx.seen, observed)
+                templates::last_working(&cx.ensemble, cx.spec, observed)
             }
             false => spared(cx, observed, id),
         };
         let spared = instead.or(spared.as_ref());
         let member = observed.members.get(&id);
-        let mut cluster = spared
-            .unwrap_or(cx.cluster)
+        let mut spec = spared
+            .unwrap_or(cx.spec)
             .with_log_volume(member.and_then(|it| it.has_log_volume));
         // If such a pod has failed, the former nodes may be gone.
         if member.is_some_and(Member::is_outgoing) && !self.updating.contains(&id) {
-            cluster = Working::on_former_nodes(cx.ensemble.status.as_ref(), cluster);
+            spec = Working::on_former_nodes(cx.ensemble.status.as_ref(), spec);
         }
-        let cluster = &cluster;
-        write_config(cx, cluster.clone(), observed, id, secrets).await?;
+        let spec = &spec;
+        write_config(cx, spec.clone(), observed, id, secrets).await?;
         // Recorded before the start: a member that may have run must never be mistaken for a new
         // one.
-        claims::note_started(cx, cluster, id).await?;
+        claims::note_started(cx, spec, id).await?;
         let role = member.map_or(Role::Observer, |member| member.role);
-        let mut pod = pod::pod(
-            &cx.ensemble,
-            cluster,
-            &desired(cluster),
-            cx.settings,
-            id,
-            role,
-        );
-        zones::prefer_emptiest(&mut pod, cluster, observed, id);
+        let mut pod = pod::pod(&cx.ensemble, spec, &desired(spec), cx.settings, id, role);
+        zones::prefer_emptiest(&mut pod, spec, observed, id);
         zones::ignore_outgoing(&mut pod, observed, id);
         if spared.is_some() {
             tracing::warn!(
@@ -384,7 +377,8 @@ impl Refused {
         observed: &Observed,
         voter: ServerId,
     ) -> Result<(), BackendError> {
-        let Some(ids) = room::observers_in_the_way(cx, observed, &self.words).await? else {
+        let Some(ids) = resource_quota::observers_in_the_way(cx, observed, &self.words).await?
+        else {
             return Ok(());
         };
         // The longer the room stays free, the likelier another application takes it.
@@ -419,7 +413,7 @@ impl Refused {
 /// Checks that a pod that already exists is ours. If it was not found by its labels, someone has
 /// removed them, and they are restored.
 async fn check_pod(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(), BackendError> {
-    let name = names::member(&cx.cluster.name, id);
+    let name = names::member(&cx.spec.name, id);
     let pod: Pod = call(format!("reading pod {name}"), cx.api().get(&name)).await?;
     if cx.owns(&pod) {
         return update_pod(cx, &pod, id, role).await;
@@ -430,9 +424,9 @@ async fn check_pod(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(),
 }
 
 /// The manifest with the last template that worked, if the current one must spread no further.
-fn spared(cx: &EnsembleApi<'_>, observed: &Observed, id: ServerId) -> Option<Cluster> {
+fn spared(cx: &EnsembleApi<'_>, observed: &Observed, id: ServerId) -> Option<ValidSpec> {
     stays_behind(cx.desired, observed, id)
-        .then(|| templates::last_working(&cx.ensemble, cx.cluster, &cx.seen, observed))?
+        .then(|| templates::last_working(&cx.ensemble, cx.spec, observed))?
 }
 
 /// Writes the configuration of a running member.
@@ -442,27 +436,27 @@ pub(crate) async fn render(
     id: ServerId,
     secrets: &ServerSecrets,
 ) -> Result<(), BackendError> {
-    let cluster = spared(cx, observed, id).unwrap_or_else(|| cx.cluster.clone());
-    write_config(cx, cluster, observed, id, secrets).await
+    let spec = spared(cx, observed, id).unwrap_or_else(|| cx.spec.clone());
+    write_config(cx, spec, observed, id, secrets).await
 }
 
 /// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not
 /// mount.
 pub(super) async fn write_config(
     cx: &EnsembleApi<'_>,
-    mut cluster: Cluster,
+    mut spec: ValidSpec,
     observed: &Observed,
     id: ServerId,
     secrets: &ServerSecrets,
 ) -> Result<(), BackendError> {
     if let Some(pod) = cx.pod_seen(id) {
-        pod::limit_to_mounts(pod, &mut cluster.tls);
-        cluster.sasl.take_if(|_| !sasl::is_mounted(pod));
+        pod::limit_to_mounts(pod, &mut spec.tls);
+        spec.sasl.take_if(|_| !sasl::is_mounted(pod));
     }
     let mut config = member_config(
         &cx.ensemble,
-        &cluster,
-        &desired(&cluster),
+        &spec,
+        &desired(&spec),
         cx.settings,
         observed,
         id,
@@ -470,7 +464,7 @@ pub(super) async fn write_config(
     );
     let data = config.data.as_mut();
     if let Some(file) = data.and_then(|data| data.get_mut(names::CONFIG_KEY)) {
-        *file = earlier::keep_sessions(file, secrets.session.as_deref(), cx.seen.files());
+        *file = accepted::keep_sessions(file, secrets.session.as_deref(), cx.seen.files());
     }
     let name = config.name_any();
     let mut seen = cx.seen.configs.iter();
@@ -501,8 +495,8 @@ async fn update_pod(
     id: ServerId,
     role: Role,
 ) -> Result<(), BackendError> {
-    let own = names::member_labels(&cx.cluster.name, id, role);
-    match Given::of(cx.cluster, role).patch(pod, &own) {
+    let own = names::member_labels(&cx.spec.name, id, role);
+    match Given::of(cx.spec, role).patch(pod, &own) {
         Some(patch) => cx.patch_pod(pod, &patch).await,
         None => Ok(()),
     }

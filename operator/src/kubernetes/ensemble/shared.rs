@@ -45,12 +45,12 @@ impl SharedObjects {
         owned: &Owned,
     ) -> Result<(), BackendError> {
         let unknown_kind = |error: BackendError| error.or_unknown_kind(NO_POD_MONITORS);
-        let wanted = shared(&cx.ensemble, cx.cluster, cx.settings, observed);
-        let unwanted = absent(&cx.ensemble, cx.cluster, cx.settings, observed);
+        let wanted = shared(&cx.ensemble, cx.spec, cx.settings, observed);
+        let unwanted = absent(&cx.ensemble, cx.spec, cx.settings, observed);
         let (mut outcome, mut awaits_service) = (Ok(()), false);
-        let own = |id: &_| names::member(&cx.cluster.name, *id);
+        let own = |id: &_| names::member(&cx.spec.name, *id);
         let mut listed = BTreeSet::from_iter(observed.members.keys().map(own));
-        listed.insert(names::observers(&cx.cluster.name));
+        listed.insert(names::observers(&cx.spec.name));
         for object in wanted {
             let applied = match &object {
                 Object::Service(it) => {
@@ -94,8 +94,8 @@ impl SharedObjects {
         cx: &EnsembleApi<'_>,
         observed: &Observed,
     ) -> Result<(), BackendError> {
-        let wanted = shared(&cx.ensemble, cx.cluster, cx.settings, observed);
-        let name = names::voters(&cx.cluster.name);
+        let wanted = shared(&cx.ensemble, cx.spec, cx.settings, observed);
+        let name = names::voters(&cx.spec.name);
         let budget = wanted.iter().find(|it| it.name() == name);
         let Some(Object::PodDisruptionBudget(budget)) = budget else {
             return Ok(());
@@ -114,7 +114,7 @@ impl SharedObjects {
     ) -> Result<(), BackendError> {
         let at = (K::kind(&()).into_owned(), object.name_any());
         let content =
-            serde_json::to_value(labelled(object, cx.cluster)).expect("an object is plain data");
+            serde_json::to_value(labelled(object, cx.spec)).expect("an object is plain data");
         let shown = owned.get(&at);
         let before = self.applied.get(&at);
         if before.is_some_and(|before| before.is_current(&content, shown, cx.now)) {

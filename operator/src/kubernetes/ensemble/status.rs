@@ -7,7 +7,7 @@ use kube::{Api, ResourceExt};
 use operator_model::status::NOT_RESTORED;
 use serde_json::{Value, json};
 
-use super::context::{Context, Memory};
+use super::context::{Context, ReconcileCache};
 use super::failures::reason_of;
 use crate::backend::BackendError;
 use crate::crd::leader_changes::Cause;
@@ -20,7 +20,7 @@ use crate::kubernetes::objects::merge_patch::difference;
 use crate::kubernetes::objects::names;
 use crate::membership::ServerId;
 use crate::status::{Now, blocked, worth_writing};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Writes a status if it is worth writing, and returns the updated object. The write is
 /// compare-and-set: if anyone else has changed the object it fails, and the next pass sees the
@@ -28,7 +28,7 @@ use crate::wanted::cluster::Cluster;
 pub(crate) async fn write_status<M>(
     ctx: &Context<M>,
     ensemble: &Arc<ZooKeeperEnsemble>,
-    memory: &mut Memory,
+    cache: &mut ReconcileCache,
     status: &ZooKeeperEnsembleStatus,
     now: Now,
 ) -> Result<Option<Arc<ZooKeeperEnsemble>>, ApiError> {
@@ -44,14 +44,14 @@ pub(crate) async fn write_status<M>(
     if before.is_some_and(|before| !worth_writing(before, &status, now)) {
         return Ok(None);
     }
-    patch_status(ctx, ensemble, memory, &status).await.map(Some)
+    patch_status(ctx, ensemble, cache, &status).await.map(Some)
 }
 
 /// Writes what differs from the status that was read.
 pub(crate) async fn patch_status<M>(
     ctx: &Context<M>,
     ensemble: &Arc<ZooKeeperEnsemble>,
-    memory: &mut Memory,
+    cache: &mut ReconcileCache,
     status: &ZooKeeperEnsembleStatus,
 ) -> Result<Arc<ZooKeeperEnsemble>, ApiError> {
     let before = ensemble.status.as_ref();
@@ -73,7 +73,7 @@ pub(crate) async fn patch_status<M>(
     // They are large, and the caches drop them too.
     written.metadata.managed_fields = None;
     let written = Arc::new(written);
-    memory.written.note(ensemble, Arc::clone(&written));
+    cache.written.note(ensemble, Arc::clone(&written));
     Ok(written)
 }
 
@@ -81,7 +81,7 @@ pub(crate) async fn patch_status<M>(
 /// status has yet.
 pub(crate) fn unobserved(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     error: &BackendError,
     now: Now,
 ) -> ZooKeeperEnsembleStatus {
@@ -90,23 +90,25 @@ pub(crate) fn unobserved(
     let mut status = blocked(&before, generation, reason, &error.to_string(), now);
     status
         .accepted_spec
-        .get_or_insert_with(|| accepted_text(cluster));
+        .get_or_insert_with(|| accepted_text(spec));
     status
 }
 
 /// A valid manifest as text, for the status.
-pub(crate) fn accepted_text(cluster: &Cluster) -> String {
-    serde_json::to_string(cluster).expect("a manifest is plain data")
+pub(crate) fn accepted_text(spec: &ValidSpec) -> String {
+    serde_json::to_string(spec).expect("a manifest is plain data")
 }
 
 /// The last valid manifest; `None` if there has never been one.
-pub(crate) fn accepted(ensemble: &ZooKeeperEnsemble) -> Result<Option<Cluster>, serde_json::Error> {
+pub(crate) fn accepted(
+    ensemble: &ZooKeeperEnsemble,
+) -> Result<Option<ValidSpec>, serde_json::Error> {
     let status = ensemble.status.as_ref();
     let Some(text) = status.and_then(|status| status.accepted_spec.as_ref()) else {
         return Ok(None);
     };
-    let before: Cluster = serde_json::from_str(text)?;
-    Ok(Some(Cluster {
+    let before: ValidSpec = serde_json::from_str(text)?;
+    Ok(Some(ValidSpec {
         name: ensemble.name_any(),
         namespace: ensemble.namespace().unwrap_or_default(),
         generation: ensemble.metadata.generation,

@@ -9,18 +9,18 @@ use crate::crd::spec::Retention;
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::{EnsembleApi, exactly};
 use crate::kubernetes::objects::names;
+use crate::kubernetes::objects_view::condition;
 use crate::kubernetes::parts::claims;
-use crate::kubernetes::seen::condition;
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
 use crate::plan::safety;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Checks that no pod was deleted since it was observed. Until this step an older budget was in
 /// force, which may have let a drain evict two members. They still serve for a moment, so the
 /// leader would accept the change.
 pub(crate) async fn check_all_stay(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
-    let what = format!("listing the pods of {}", cx.cluster.name);
+    let what = format!("listing the pods of {}", cx.spec.name);
     let live: Vec<Pod> = cx.list("pods").await?;
     let stays = |pod: &Pod| {
         let mut live = live.iter();
@@ -47,7 +47,7 @@ pub(super) async fn end(
     observed: &Observed,
     id: ServerId,
 ) -> Result<(), BackendError> {
-    if !a_drain_may_take_another(cx.cluster, observed, id) {
+    if !a_drain_may_take_another(cx.spec, observed, id) {
         return delete(cx, id).await;
     }
     let Some(pod) = pod_to_end(cx, id)? else {
@@ -99,7 +99,7 @@ pub(crate) async fn retire(
         Retention::Delete => claims::delete(cx, id).await?,
         Retention::Retain => claims::set_retired(cx, id, Some(names::SCALED_AWAY)).await?,
     }
-    let name = names::member_config(&cx.cluster.name, id);
+    let name = names::member_config(&cx.spec.name, id);
     match cx.metadata::<ConfigMap>(&name).await? {
         Some(config) if cx.owns(&config) => cx.delete(&config).await,
         _ => Ok(()),
@@ -110,7 +110,7 @@ pub(crate) async fn retire(
 /// budget counts ready pods, whatever the members say. If one is already away, lacks its vote or
 /// cannot write, or if only two are left, it allows no further eviction; then our restart, which
 /// was found to be safe, does not need its permission.
-fn a_drain_may_take_another(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
+fn a_drain_may_take_another(spec: &ValidSpec, observed: &Observed, id: ServerId) -> bool {
     let counts = |id: ServerId| {
         let member = observed.members.get(&id);
         member
@@ -119,5 +119,5 @@ fn a_drain_may_take_another(cluster: &Cluster, observed: &Observed, id: ServerId
     };
     observed.committed.as_ref().is_some_and(|committed| {
         committed.role(id) == Some(Role::Voter) && committed.voters().all(counts)
-    }) && !safety::lacks_third_voter(cluster, observed)
+    }) && !safety::lacks_third_voter(spec, observed)
 }

@@ -3,7 +3,7 @@
 
 use futures::future::LocalBoxFuture;
 
-use super::context::{Context, Memory};
+use super::context::{Context, ReconcileCache};
 use super::owned::Owned;
 use super::password::Passwords;
 use super::{in_place, orphans, pods};
@@ -20,27 +20,29 @@ use self::Shown::{AsEvent, InStatus};
 #[rustfmt::skip]
 const UPDATES: &[(&str, InPause, Shown, Update)] = &[
     ("orphans", Waits, InStatus, |it, _| Box::pin(orphans::adopt(it.cx, it.observed))),
-    ("shared objects", Waits, InStatus, |it, memory| Box::pin(memory.shared.update(it.cx, it.observed, it.owned))),
-    ("shipper", Waits, AsEvent("BackupFailed", "Ship"), |it, memory| Box::pin(shipper(it, memory))),
-    ("passwords", Waits, AsEvent("PasswordsOutdated", "Update"), |it, memory| Box::pin(logins(it, memory))),
-    ("session secret", Waits, AsEvent("SessionSecretLost", "Update"), |_, memory| Box::pin(async { memory.session.report_loss() })),
-    ("sites' Secrets", Waits, InStatus, |it, memory| Box::pin(memory.offers.update(it.cx, it.observed, (&memory.certificates.store, &mut memory.session)))),
-    ("home's Secret", Waits, InStatus, |it, memory| Box::pin(memory.carried.deliver(it.cx, &mut memory.session))),
-    ("take-over", Waits, InStatus, |it, memory| Box::pin(memory.seats.tidy(it.cx))),
+    ("shared objects", Waits, InStatus, |it, cache| Box::pin(cache.shared.update(it.cx, it.observed, it.owned))),
+    ("shipper", Waits, AsEvent("BackupFailed", "Ship"), |it, cache| Box::pin(shipper(it, cache))),
+    ("passwords", Waits, AsEvent("PasswordsOutdated", "Update"), |it, cache| Box::pin(logins(it, cache))),
+    ("session secret", Waits, AsEvent("SessionSecretLost", "Update"), |_, cache| Box::pin(async { cache.session.report_loss() })),
+    ("sites' Secrets", Waits, InStatus, |it, cache| Box::pin(cache.site_secrets.update(it.cx, it.observed, (&cache.certificates.store, &mut cache.session)))),
+    ("home's Secret", Waits, InStatus, |it, cache| Box::pin(cache.home_secret.deliver(it.cx, &mut cache.session))),
+    ("take-over", Waits, InStatus, |it, cache| Box::pin(cache.take_over.tidy(it.cx))),
     ("pods", Waits, InStatus, |it, _| Box::pin(pods::update(it.cx, it.observed))),
-    ("labels", Waits, InStatus, |it, memory| Box::pin(memory.labels.update(it.cx))),
+    ("labels", Waits, InStatus, |it, cache| Box::pin(cache.labels.update(it.cx))),
     ("live keys", Waits, InStatus, |it, _| Box::pin(in_place::update_live_keys(it.cx, it.observed))),
-    ("volume attributes", Waits, InStatus, |it, memory| Box::pin(claims::retry_attributes(it.cx, it.observed, &mut memory.volumes.attributes_tried_at))),
+    ("volume attributes", Waits, InStatus, |it, cache| Box::pin(claims::retry_attributes(it.cx, it.observed, &mut cache.volumes.attributes_tried_at))),
     // Services and aliases follow the pods in a pause, as any Service does.
     ("withdrawals", Runs, InStatus, |it, _| Box::pin(in_place::update_withdrawals(it.cx, it.observed))),
-    ("aliases", Runs, InStatus, |it, memory| Box::pin(aliases(it, memory))),
+    ("aliases", Runs, InStatus, |it, cache| Box::pin(aliases(it, cache))),
     // If the ensemble is deleted in a pause, its data must be kept or deleted as the manifest says.
     ("claims", Runs, InStatus, |it, _| Box::pin(claims::update(it.cx, it.observed))),
     ("standby", Runs, InStatus, |it, _| Box::pin(standby::update(it.cx, it.observed))),
 ];
 
-type Update =
-    for<'a> fn(&'a Inputs<'a>, &'a mut Memory) -> LocalBoxFuture<'a, Result<(), BackendError>>;
+type Update = for<'a> fn(
+    &'a Inputs<'a>,
+    &'a mut ReconcileCache,
+) -> LocalBoxFuture<'a, Result<(), BackendError>>;
 
 #[derive(PartialEq)]
 enum InPause {
@@ -68,7 +70,7 @@ pub(super) async fn run<M>(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
     owned: &Owned,
-    memory: &mut Memory,
+    cache: &mut ReconcileCache,
 ) -> Option<BackendError> {
     let inputs = Inputs {
         cx,
@@ -78,10 +80,10 @@ pub(super) async fn run<M>(
     };
     let mut first = None;
     for (name, in_pause, shown, update) in UPDATES {
-        if cx.cluster.paused && *in_pause == Waits {
+        if cx.spec.paused && *in_pause == Waits {
             continue;
         }
-        match (update(&inputs, memory).await, shown) {
+        match (update(&inputs, cache).await, shown) {
             (Ok(()), _) => {}
             (Err(error), InStatus) => {
                 tracing::debug!(update = name, "{error}");
@@ -101,24 +103,24 @@ pub(super) async fn run<M>(
     first
 }
 
-async fn shipper(it: &Inputs<'_>, memory: &mut Memory) -> Result<(), BackendError> {
-    let voter = memory.pods.voter_without_room(it.observed);
-    let error = memory.shipper.update(it.cx, it.observed, voter).await;
+async fn shipper(it: &Inputs<'_>, cache: &mut ReconcileCache) -> Result<(), BackendError> {
+    let voter = cache.pods.voter_without_room(it.observed);
+    let error = cache.shipper.update(it.cx, it.observed, voter).await;
     error.map_or(Ok(()), Err)
 }
 
-async fn logins(it: &Inputs<'_>, memory: &mut Memory) -> Result<(), BackendError> {
-    let error = memory
+async fn logins(it: &Inputs<'_>, cache: &mut ReconcileCache) -> Result<(), BackendError> {
+    let error = cache
         .logins
-        .update(it.cx, it.observed, it.passwords, &mut memory.session)
+        .update(it.cx, it.observed, it.passwords, &mut cache.session)
         .await;
     error.map_or(Ok(()), Err)
 }
 
-async fn aliases(it: &Inputs<'_>, memory: &mut Memory) -> Result<(), BackendError> {
-    let outcome = memory.aliases.update(it.cx, it.observed).await;
-    memory
-        .seats
+async fn aliases(it: &Inputs<'_>, cache: &mut ReconcileCache) -> Result<(), BackendError> {
+    let outcome = cache.aliases.update(it.cx, it.observed).await;
+    cache
+        .take_over
         .note_aliases(outcome.is_ok().then_some(it.cx.now));
     outcome
 }

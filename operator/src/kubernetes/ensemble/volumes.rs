@@ -10,7 +10,7 @@ use kube::Api;
 use crate::backend::Class;
 use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::EnsembleApi;
-use crate::kubernetes::seen::health;
+use crate::kubernetes::objects_view::health;
 use crate::observed::VolumeRequest;
 use crate::status::Now;
 
@@ -31,7 +31,7 @@ impl Volumes {
     pub(crate) async fn read(&mut self, cx: &EnsembleApi<'_>) -> Vec<Arc<PersistentVolume>> {
         let pods = cx.seen.pods.iter();
         let volumes =
-            pods.flat_map(|pod| health::volumes_without_node(cx.cluster, pod, &cx.seen, cx.now));
+            pods.flat_map(|pod| health::volumes_without_node(cx.spec, pod, &cx.seen, cx.now));
         let known = &mut self.known;
         known.retain(|_, (read_at, _)| health::elapsed(*read_at, cx.now) < VOLUME_AGE_MAX);
         for name in volumes {

@@ -10,8 +10,8 @@ use crate::crd::GROUP;
 use crate::crd::take_over::{Alias, is_client_port};
 use crate::membership::{Role, ServerId};
 use crate::observed::take_over::Names;
-use crate::observed::{Instance, Member, Observed, Withdrawal};
-use crate::wanted::cluster::Cluster;
+use crate::observed::{Instance, Member, Observed};
+use crate::wanted::valid_spec::ValidSpec;
 
 pub use crate::plan::take_over::names::hosts;
 
@@ -22,15 +22,15 @@ pub(crate) fn name(ensemble: &str, service: &str) -> String {
 
 /// The aliases' names for the members' certificates. Any voter may come to have any of the host
 /// names.
-pub(crate) fn certified_names(cluster: &Cluster, domain: &str) -> Vec<String> {
+pub(crate) fn certified_names(spec: &ValidSpec, domain: &str) -> Vec<String> {
     let mut all = Vec::new();
-    for Alias { service, hosts, .. } in &cluster.aliases {
+    for Alias { service, hosts, .. } in &spec.aliases {
         all.push(service.clone());
         if let Some(stem) = hosts {
-            all.extend((0..cluster.voters.replicas).map(|it| format!("{stem}-{it}.{service}")));
+            all.extend((0..spec.voters.replicas).map(|it| format!("{stem}-{it}.{service}")));
         }
     }
-    names::in_all_forms(all, &cluster.namespace, domain)
+    names::in_all_forms(all, &spec.namespace, domain)
 }
 
 /// The Service, for when nobody else provides it.
@@ -54,7 +54,7 @@ pub(crate) fn service(metadata: ObjectMeta, alias: &Alias) -> Service {
 /// these names, they need the pods' own addresses. A seat's name then leads to the Service of all
 /// members when it has no pod, or is withdrawn: there, only clients get through.
 pub(crate) fn endpoints<'a>(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     alias: &Alias,
     pod_of: impl Fn(ServerId) -> Option<&'a Pod>,
@@ -74,10 +74,10 @@ pub(crate) fn endpoints<'a>(
         let member = observed.members.get(&id)?;
         let serves = member.instance == Instance::Running
             && member.pod.ready == Some(true)
-            && member.pod.withdrawal == Withdrawal::None
+            && !member.pod.is_withdrawn
             && observed.seats.names != Names::Withdrawn(id);
-        let lasting = at_service(services, &names::member(&cluster.name, id));
-        let lasting = lasting.filter(|_| cluster.old_names().is_none());
+        let lasting = at_service(services, &names::member(&spec.name, id));
+        let lasting = lasting.filter(|_| spec.old_names().is_none());
         Some(Endpoint {
             conditions: readiness(serves || hostname.is_some()),
             hostname,
@@ -93,10 +93,10 @@ pub(crate) fn endpoints<'a>(
         own.or(is_vacant.then(|| Endpoint {
             hostname: Some(hostname),
             conditions: readiness(true),
-            ..at_service(services, &names::client_service(&cluster.name)).unwrap_or_default()
+            ..at_service(services, &names::client_service(&spec.name)).unwrap_or_default()
         }))
     };
-    match (&alias.hosts, cluster.old_names()) {
+    match (&alias.hosts, spec.old_names()) {
         (Some(stem), Some(record)) => {
             let seats = record.ids().zip(0..);
             seats
@@ -104,7 +104,7 @@ pub(crate) fn endpoints<'a>(
                 .collect()
         }
         (Some(stem), None) => {
-            let hosts = hosts(cluster, observed).into_iter();
+            let hosts = hosts(spec, observed).into_iter();
             hosts
                 .filter_map(|(ordinal, id)| endpoint(id, Some(format!("{stem}-{ordinal}"))))
                 .collect()

@@ -13,7 +13,7 @@ use super::{Scope, names};
 use crate::certificates::{Request, common_name};
 use crate::crd::ZooKeeperEnsemble;
 use crate::observed::certificates::Holder;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Asks for the certificate of one holder, in a Secret of the same name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -27,17 +27,17 @@ pub(crate) struct Certificate {
 impl Certificate {
     pub(crate) fn new(
         ensemble: &ZooKeeperEnsemble,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         holder: Holder,
         request: &Request,
     ) -> Self {
-        let name = names::certificate(&cluster.name, holder);
-        let common_name = common_name(cluster, holder);
+        let name = names::certificate(&spec.name, holder);
+        let common_name = common_name(spec, holder);
         Self::named(
             ensemble,
-            cluster,
+            spec,
             name,
-            (&cluster.namespace, &common_name),
+            (&spec.namespace, &common_name),
             request,
         )
     }
@@ -45,15 +45,15 @@ impl Certificate {
     /// The same for any subject. Only a request with host names is for a server.
     pub(crate) fn named(
         ensemble: &ZooKeeperEnsemble,
-        cluster: &Cluster,
+        valid_spec: &ValidSpec,
         name: String,
         (organization, common_name): (&str, &str),
         request: &Request,
     ) -> Self {
         let mut usages = vec!["digital signature", "client auth"];
         usages.extend(request.names.first().map(|_| "server auth"));
-        let mut labels = cluster.labels.clone();
-        labels.extend(names::labels(&cluster.name));
+        let mut labels = valid_spec.labels.clone();
+        labels.extend(names::labels(&valid_spec.name));
         let mut spec = json!({
             "secretName": name,
             "secretTemplate": {"labels": labels, "annotations": BTreeMap::from(names::NOT_ARGOS)},
@@ -72,7 +72,11 @@ impl Certificate {
                 spec[field] = json!(names);
             }
         }
-        let metadata = Scope { ensemble, cluster }.metadata(name);
+        let metadata = Scope {
+            ensemble,
+            spec: valid_spec,
+        }
+        .metadata(name);
         Self {
             metadata,
             spec,

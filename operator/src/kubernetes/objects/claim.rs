@@ -13,7 +13,7 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::crd::spec::{Retention, StorageSpec};
 use crate::kubernetes::objects::names;
 use crate::membership::{Role, ServerId};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The claims of a member: its data first, then its log if that has its own volume.
 ///
@@ -22,13 +22,13 @@ use crate::wanted::cluster::Cluster;
 /// `storage.ephemeral` it has no spec, and stands for a ConfigMap.
 pub fn claims(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    valid_spec: &ValidSpec,
     id: ServerId,
     role: Role,
     founder: bool,
 ) -> Vec<PersistentVolumeClaim> {
-    let storage = &cluster.role(role).storage;
-    let mut labels = names::member_labels(&cluster.name, id, role);
+    let storage = &valid_spec.role(role).storage;
+    let mut labels = names::member_labels(&valid_spec.name, id, role);
     let uid = claims_uid(ensemble).cloned().unwrap_or_default();
     labels.insert(names::ENSEMBLE_UID.into(), uid);
     let annotations = |size: &Quantity, class: &Option<String>| {
@@ -45,12 +45,13 @@ pub fn claims(
     // The ensemble only owns data that is deleted with it. Everything else outlives it without
     // needing a finalizer.
     let owner = ensemble.controller_owner_ref(&());
-    let owner = owner.filter(|_| storage.ephemeral || goes_with_ensemble(ensemble, cluster, role));
+    let owner =
+        owner.filter(|_| storage.ephemeral || goes_with_ensemble(ensemble, valid_spec, role));
     let owner = owner.map(|owner| vec![owner]);
     let claim = |name: String, size: &Quantity, class: &Option<String>| PersistentVolumeClaim {
         metadata: ObjectMeta {
             name: Some(name),
-            namespace: Some(cluster.namespace.clone()),
+            namespace: Some(valid_spec.namespace.clone()),
             labels: Some(labels.clone()),
             annotations: Some(annotations(size, class)),
             owner_references: owner.clone(),
@@ -64,10 +65,10 @@ pub fn claims(
         }),
         status: None,
     };
-    let data = names::data_claim(&cluster.name, id);
+    let data = names::data_claim(&valid_spec.name, id);
     let log = storage.log.as_ref().map(|log| {
         let plain = claim(
-            names::log_claim(&cluster.name, id),
+            names::log_claim(&valid_spec.name, id),
             &log.size,
             &log.storage_class,
         );
@@ -141,7 +142,7 @@ pub(crate) fn annotated(
 /// the previous one must say so: the ensemble may be deleted before anyone corrects the manifest.
 pub(crate) fn goes_with_ensemble(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    valid_spec: &ValidSpec,
     role: Role,
 ) -> bool {
     let spec = &ensemble.spec;
@@ -151,7 +152,7 @@ pub(crate) fn goes_with_ensemble(
     };
     let own = own.as_ref().and_then(|own| own.when_deleted);
     let written = own.unwrap_or(spec.storage.when_deleted);
-    let in_force = cluster.role(role).storage.when_deleted;
+    let in_force = valid_spec.role(role).storage.when_deleted;
     [written, in_force] == [Retention::Delete; 2]
 }
 

@@ -6,31 +6,27 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 type Texts = BTreeMap<String, String>;
 
 /// An object with the common labels and annotations. A value from another source stays: a narrower
 /// field, or somebody else.
-pub(crate) fn labelled<K: Resource + Clone>(object: &K, cluster: &Cluster) -> K {
+pub(crate) fn labelled<K: Resource + Clone>(object: &K, spec: &ValidSpec) -> K {
     let mut object = object.clone();
-    update(object.meta_mut(), cluster);
+    update(object.meta_mut(), spec);
     object
 }
 
 /// The same for metadata.
-pub(crate) fn update(metadata: &mut ObjectMeta, cluster: &Cluster) {
+pub(crate) fn update(metadata: &mut ObjectMeta, spec: &ValidSpec) {
     let note = metadata.annotations.as_mut().and_then(|it| it.remove(NOTE));
     let [labels, annotations]: [Texts; 2] = note
         .and_then(|it| serde_json::from_str(&it).ok())
         .unwrap_or_default();
     let given = [
-        exchange(&mut metadata.labels, &labels, &cluster.labels),
-        exchange(
-            &mut metadata.annotations,
-            &annotations,
-            &cluster.annotations,
-        ),
+        exchange(&mut metadata.labels, &labels, &spec.labels),
+        exchange(&mut metadata.annotations, &annotations, &spec.annotations),
     ];
     if given.iter().any(|it| !it.is_empty()) {
         let note = serde_json::to_string(&given).expect("metadata is plain data");

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::kubernetes::objects::merge_patch::difference;
 use crate::kubernetes::objects::names;
 use crate::membership::Role;
-use crate::wanted::cluster::{Cluster, tolerates_less};
+use crate::wanted::valid_spec::{ValidSpec, tolerates_less};
 
 type Texts = BTreeMap<String, String>;
 
@@ -27,14 +27,14 @@ pub(crate) struct Given {
 }
 
 impl Given {
-    pub(crate) fn of(cluster: &Cluster, role: Role) -> Self {
-        let pod = &cluster.role(role).pod;
-        let mut annotations = cluster.annotations.clone();
+    pub(crate) fn of(spec: &ValidSpec, role: Role) -> Self {
+        let pod = &spec.role(role).pod;
+        let mut annotations = spec.annotations.clone();
         annotations.extend(pod.annotations.clone());
         // Budgets protect the quorum. Without this annotation the cluster autoscaler would never
         // remove a node with a member on it. But a single voter has no budget, and one without a
         // volume would lose its data.
-        let voters = &cluster.voters;
+        let voters = &spec.voters;
         if role == Role::Observer || voters.replicas > 1 && !voters.storage.ephemeral {
             let evictable = annotations.entry(SAFE_TO_EVICT.into());
             evictable.or_insert_with(|| "true".into());
@@ -44,15 +44,15 @@ impl Given {
                 .entry(DO_NOT_DISRUPT.into())
                 .or_insert_with(|| "true".into());
         }
-        let mut labels = cluster.labels.clone();
+        let mut labels = spec.labels.clone();
         labels.extend(pod.labels.clone());
-        if cluster.pod_monitor.is_some() {
+        if spec.pod_monitor.is_some() {
             labels.insert(names::OWN_MONITOR.into(), "true".into());
         }
         Self {
             labels,
             annotations,
-            tolerations: cluster.role(role).tolerations().to_vec(),
+            tolerations: spec.role(role).tolerations().to_vec(),
         }
     }
 

@@ -66,9 +66,9 @@ use crate::kubernetes::objects::pod::{DATA, KEY_STORE, LOG, SECRETS, TLS, shutdo
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::Observed;
 use crate::plan::safety::lacks_third_voter;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 use crate::wanted::render::{MembershipSource, NO_NEW_HISTORY, Place, zoo_cfg};
+use crate::wanted::valid_spec::ValidSpec;
 
 /// An object beside the members.
 #[derive(Clone, Debug, PartialEq)]
@@ -129,11 +129,11 @@ impl Object {
 /// through it.
 pub fn shared(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     settings: &Settings,
     observed: &Observed,
 ) -> Vec<Object> {
-    let scope = Scope { ensemble, cluster };
+    let scope = Scope { ensemble, spec };
     let services = scope.services(observed).into_iter();
     let mut objects: Vec<Object> = services.map(|it| Object::Service(Box::new(it))).collect();
     objects.push(Object::ConfigMap(Box::new(
@@ -149,11 +149,11 @@ pub fn shared(
             scope.network_policy(settings),
         )));
     }
-    if let Some(own) = &cluster.pod_monitor {
-        let monitor = PodMonitor::new(scope.metadata(cluster.name.clone()), &cluster.name, own);
+    if let Some(own) = &spec.pod_monitor {
+        let monitor = PodMonitor::new(scope.metadata(spec.name.clone()), &spec.name, own);
         objects.push(Object::PodMonitor(Box::new(monitor)));
     }
-    if cluster.backup.is_some() {
+    if spec.backup.is_some() {
         objects.extend(scope.for_shipper());
     }
     objects
@@ -162,20 +162,20 @@ pub fn shared(
 /// The objects that should not exist. A Service that clients may know is never among them.
 pub fn absent(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     settings: &Settings,
     observed: &Observed,
 ) -> Vec<(Kind, String)> {
     let all = [
-        (Kind::Service, names::sites_service(&cluster.name)),
-        (Kind::PodDisruptionBudget, names::voters(&cluster.name)),
-        (Kind::PodDisruptionBudget, names::observers(&cluster.name)),
-        (Kind::NetworkPolicy, cluster.name.clone()),
-        (Kind::PodMonitor, cluster.name.clone()),
-        (Kind::NetworkPolicy, names::for_shipper(&cluster.name)),
-        (Kind::PodMonitor, names::for_shipper(&cluster.name)),
+        (Kind::Service, names::sites_service(&spec.name)),
+        (Kind::PodDisruptionBudget, names::voters(&spec.name)),
+        (Kind::PodDisruptionBudget, names::observers(&spec.name)),
+        (Kind::NetworkPolicy, spec.name.clone()),
+        (Kind::PodMonitor, spec.name.clone()),
+        (Kind::NetworkPolicy, names::for_shipper(&spec.name)),
+        (Kind::PodMonitor, names::for_shipper(&spec.name)),
     ];
-    let there = shared(ensemble, cluster, settings, observed);
+    let there = shared(ensemble, spec, settings, observed);
     let is_there = |(kind, name): &(Kind, String)| {
         there
             .iter()
@@ -189,7 +189,7 @@ pub fn absent(
 /// here.
 pub fn member_config(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     desired: &Desired,
     settings: &Settings,
     observed: &Observed,
@@ -200,9 +200,9 @@ pub fn member_config(
     // A new member that is not in the membership yet begins as an observer.
     membership.servers.entry(id).or_insert_with(|| Server {
         role: Role::Observer,
-        address: settings.address(cluster, id),
+        address: settings.address(spec, id),
     });
-    take_over::use_old_names(cluster, settings, &mut membership);
+    take_over::use_old_names(spec, settings, &mut membership);
     // A future voter gets the file of a voter, although it is still an observer in the membership.
     // Once it can vote it must start from the membership that it keeps itself, even if this file is
     // never rewritten.
@@ -211,7 +211,7 @@ pub fn member_config(
     if meant == Role::Observer {
         membership = membership.for_observer(id);
     }
-    let own = cluster.with_log_volume(member.and_then(|it| it.has_log_volume));
+    let own = spec.with_log_volume(member.and_then(|it| it.has_log_volume));
     let log = own.role(meant).storage.log.as_ref();
     let place = Place {
         data_dir: DATA,
@@ -220,26 +220,26 @@ pub fn member_config(
         client_port: names::CLIENT_PORT,
         metrics_port: names::METRICS_PORT,
         super_digest,
-        secrets_dir: cluster.tls.has_secret_files().then_some(SECRETS),
+        secrets_dir: spec.tls.has_secret_files().then_some(SECRETS),
         key_store: &format!("{TLS}/{KEY_STORE}"),
         trust_store: &format!("{TLS}/{TRUST_FILE}"),
         probes_from: "127.0.0.1,::1",
     };
     let mut template = desired.template(meant).clone();
-    if observed.was_led() && !may_begin_again(cluster, observed) {
+    if observed.was_led() && !may_begin_again(spec, observed) {
         let (key, value) = NO_NEW_HISTORY;
         template.keys.insert(key.into(), value.into());
     }
     // From one voter to three, the new members follow before the membership has them.
     let domain = &settings.cluster_domain;
     template.allow_from(&names::host(
-        &cluster.name,
-        &cluster.namespace,
+        &spec.name,
+        &spec.namespace,
         domain,
         zoo::network::ID,
     ));
     let delay = template.keys.entry(SHUTDOWN_DELAY.into());
-    delay.or_insert_with(|| shutdown_delay_ms(cluster, meant).to_string());
+    delay.or_insert_with(|| shutdown_delay_ms(spec, meant).to_string());
     observed.add_site_keys(SECRETS, &mut template.keys);
     let sites = observed.admitted_sites(meant);
     template
@@ -248,10 +248,10 @@ pub fn member_config(
     let (role, list) = observed.as_standby(id, meant, &mut template.keys);
     let source = MembershipSource::Servers(list.unwrap_or(membership));
     let text = zoo_cfg(&template, &place, role, &source);
-    let text = take_over::with_shared_sessions(cluster, &text);
-    let scope = Scope { ensemble, cluster };
-    let mut metadata = scope.metadata(names::member_config(&cluster.name, id));
-    metadata.labels = Some(names::member_labels(&cluster.name, id, meant));
+    let text = take_over::with_shared_sessions(spec, &text);
+    let scope = Scope { ensemble, spec };
+    let mut metadata = scope.metadata(names::member_config(&spec.name, id));
+    metadata.labels = Some(names::member_labels(&spec.name, id, meant));
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(names::TEMPLATE_HASH.into(), template.hash);
     annotations.insert(names::SHAPE_HASH.into(), template.shape_hash);
@@ -265,22 +265,22 @@ pub fn member_config(
 
 /// True if voters without volumes may begin an empty history when all have lost their pods. Not
 /// while a voter is being added: it may have been promoted unseen, and hold the old history.
-fn may_begin_again(cluster: &Cluster, observed: &Observed) -> bool {
+fn may_begin_again(spec: &ValidSpec, observed: &Observed) -> bool {
     let votes = |id| observed.known().and_then(|it| it.role(id)) == Some(Role::Voter);
-    cluster.voters.storage.ephemeral && observed.with_role(Role::Voter).all(votes)
+    spec.voters.storage.ephemeral && observed.with_role(Role::Voter).all(votes)
 }
 
 struct Scope<'a> {
     ensemble: &'a ZooKeeperEnsemble,
-    cluster: &'a Cluster,
+    spec: &'a ValidSpec,
 }
 
 impl Scope<'_> {
     fn metadata(&self, name: String) -> ObjectMeta {
         ObjectMeta {
             name: Some(name),
-            namespace: Some(self.cluster.namespace.clone()),
-            labels: Some(names::labels(&self.cluster.name)),
+            namespace: Some(self.spec.namespace.clone()),
+            labels: Some(names::labels(&self.spec.name)),
             owner_references: self
                 .ensemble
                 .controller_owner_ref(&())
@@ -303,7 +303,7 @@ impl Scope<'_> {
         let future = future.filter(|id| is_unsure || observed.healthy(*id));
         let known = observed.known().into_iter().flat_map(Membership::voters);
         let voters: BTreeSet<ServerId> = known.chain(future).collect();
-        let name = &self.cluster.name;
+        let name = &self.spec.name;
         // A voter may take part in the quorum even if its probe says that it does not serve. So
         // once there is a history, an unready voter may only be evicted if the budget is otherwise
         // met.
@@ -322,7 +322,7 @@ impl Scope<'_> {
                 .iter()
                 .filter(|id| observed.may_lack_vote(**id) || blocked(**id))
                 .count();
-            let spare = usize::from(!lacks_third_voter(self.cluster, observed));
+            let spare = usize::from(!lacks_third_voter(self.spec, observed));
             let least = i32::try_from(voters.len() - spare + lacking).unwrap_or(i32::MAX);
             let spec = PodDisruptionBudgetSpec {
                 min_available: Some(IntOrString::Int(least)),
@@ -332,9 +332,9 @@ impl Scope<'_> {
             };
             self.budget(names::voters(name), spec)
         });
-        let of_observers = (enabled && wants_observers(self.cluster, observed)).then(|| {
+        let of_observers = (enabled && wants_observers(self.spec, observed)).then(|| {
             let spec = PodDisruptionBudgetSpec {
-                max_unavailable: Some(IntOrString::Int(observers_to_spare(self.cluster, observed))),
+                max_unavailable: Some(IntOrString::Int(observers_to_spare(self.spec, observed))),
                 selector: Some(names::label_selector(name, Some(Role::Observer))),
                 // An observer that does not serve protects nothing, so it may always be evicted.
                 unhealthy_pod_eviction_policy: Some("AlwaysAllow".into()),
@@ -356,9 +356,9 @@ impl Scope<'_> {
     /// The shipper's PodMonitor, and the policy that opens its port even in a namespace that denies
     /// all by default.
     fn for_shipper(&self) -> impl Iterator<Item = Object> {
-        let name = &self.cluster.name;
+        let name = &self.spec.name;
         let metadata = self.metadata(names::for_shipper(name));
-        let own = self.cluster.pod_monitor.as_ref();
+        let own = self.spec.pod_monitor.as_ref();
         let monitor = own.map(|own| Box::new(PodMonitor::of_shipper(metadata.clone(), name, own)));
         let settings = &self.ensemble.spec.network_policy;
         let mut rules = vec![NetworkPolicyIngressRule {
@@ -383,13 +383,13 @@ impl Scope<'_> {
 
     fn network_policy(&self, settings: &Settings) -> NetworkPolicy {
         let members = NetworkPolicyPeer {
-            pod_selector: Some(names::label_selector(&self.cluster.name, None)),
+            pod_selector: Some(names::label_selector(&self.spec.name, None)),
             ..NetworkPolicyPeer::default()
         };
         let clients = &self.ensemble.spec.network_policy.clients;
         let mut may_ask = vec![members.clone(), operator_pods(settings)];
-        may_ask.extend(self.cluster.backup.as_ref().map(|_| NetworkPolicyPeer {
-            pod_selector: Some(names::shipper_selector(&self.cluster.name)),
+        may_ask.extend(self.spec.backup.as_ref().map(|_| NetworkPolicyPeer {
+            pod_selector: Some(names::shipper_selector(&self.spec.name)),
             ..NetworkPolicyPeer::default()
         }));
         may_ask.extend(clients.iter().cloned());
@@ -402,23 +402,22 @@ impl Scope<'_> {
         } else {
             may_ask
         };
-        let servers = std::iter::once(members).chain(take_over::old_servers(self.cluster));
+        let servers = std::iter::once(members).chain(take_over::old_servers(self.spec));
         let mut among_servers = vec![names::QUORUM_PORT, names::ELECTION_PORT];
-        among_servers.extend(self.cluster.observer_port());
+        among_servers.extend(self.spec.observer_port());
         let mut rules = vec![
             rule(&among_servers, servers.collect()),
             rule(&[names::CLIENT_PORT], may_ask),
             rule(&[names::METRICS_PORT], Vec::new()),
         ];
         // Behind a load balancer, nothing tells where a site calls from. Its key does.
-        rules
-            .extend((!self.cluster.sites.is_empty()).then(|| rule(&[zoo::site::PORT], Vec::new())));
+        rules.extend((!self.spec.sites.is_empty()).then(|| rule(&[zoo::site::PORT], Vec::new())));
         rules.extend_from_slice(&self.ensemble.spec.network_policy.extra_ingress);
         NetworkPolicy {
-            metadata: self.metadata(self.cluster.name.clone()),
+            metadata: self.metadata(self.spec.name.clone()),
             spec: Some(NetworkPolicySpec {
                 ingress: Some(rules),
-                pod_selector: Some(names::label_selector(&self.cluster.name, None)),
+                pod_selector: Some(names::label_selector(&self.spec.name, None)),
                 policy_types: Some(vec!["Ingress".into()]),
                 egress: None,
             }),
@@ -449,7 +448,7 @@ fn operator_pods(settings: &Settings) -> NetworkPolicyPeer {
 /// The observers' `maxUnavailable`. Kubernetes counts every wanted observer that is not ready
 /// against it. So those that cannot start are added to the share: otherwise one that an eviction
 /// has left without a node would hold up the rest of that same drain.
-fn observers_to_spare(cluster: &Cluster, observed: &Observed) -> i32 {
+fn observers_to_spare(spec: &ValidSpec, observed: &Observed) -> i32 {
     let observers = observed.with_role(Role::Observer);
     let working = observers
         .filter(|id| !observed.members[id].is_stuck())
@@ -457,14 +456,14 @@ fn observers_to_spare(cluster: &Cluster, observed: &Observed) -> i32 {
     // Without any there is nothing to free, and the budget must be right when the first ones come.
     let missing = match working {
         0 => 0,
-        _ => cluster.observers.replicas.saturating_sub(working),
+        _ => spec.observers.replicas.saturating_sub(working),
     };
-    i32::try_from(cluster.observers_at_once.of(working) + missing).unwrap_or(i32::MAX)
+    i32::try_from(spec.observers_at_once.of(working) + missing).unwrap_or(i32::MAX)
 }
 
 /// True if observers are wanted, or if some still exist.
-fn wants_observers(cluster: &Cluster, observed: &Observed) -> bool {
-    cluster.observers.replicas > 0 || observed.with_role(Role::Observer).next().is_some()
+fn wants_observers(spec: &ValidSpec, observed: &Observed) -> bool {
+    spec.observers.replicas > 0 || observed.with_role(Role::Observer).next().is_some()
 }
 
 fn service_port(name: &str, port: u16) -> ServicePort {

@@ -90,7 +90,7 @@ pub const MANIFEST_HASH: &str = "zookeeper.ensemble.dev/manifest-hash";
 /// Annotation of a member's pod and ConfigMap: that hash without CPU and memory. A pod that cannot
 /// be resized loses it.
 pub(crate) const SHAPE_HASH: &str = "zookeeper.ensemble.dev/shape-hash";
-/// Annotation of pods: when the operator has resized it in place. Before 0.4.0 the value is `true`.
+/// Annotation of pods: when the operator has resized it in place.
 pub(crate) const RESIZED: &str = "zookeeper.ensemble.dev/resized";
 /// Annotation of pods with the last template that worked: hash of the template that they were
 /// spared.

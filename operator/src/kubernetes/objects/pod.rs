@@ -21,22 +21,22 @@ use crate::kubernetes::objects::names;
 use crate::membership::{Role, ServerId};
 use crate::observed::certificates::Holder;
 use crate::stage::TlsStage;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, hash_of};
 use crate::wanted::tls::Tls;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The pod of a member. Create it instead of applying it: its fixed name prevents a second one from
 /// running.
 pub fn pod(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    valid_spec: &ValidSpec,
     desired: &Desired,
     settings: &Settings,
     id: ServerId,
     role: Role,
 ) -> Pod {
-    let spec = cluster.role(role);
-    let given = Given::of(cluster, role);
+    let spec = valid_spec.role(role);
+    let given = Given::of(valid_spec, role);
     let mut template = PodTemplateSpec {
         metadata: Some(ObjectMeta {
             labels: Some(given.labels.clone()),
@@ -44,8 +44,8 @@ pub fn pod(
             ..ObjectMeta::default()
         }),
         spec: Some(super::sasl::with_files(
-            cluster,
-            pod_spec(ensemble, cluster, settings, id, role),
+            valid_spec,
+            pod_spec(ensemble, valid_spec, settings, id, role),
         )),
     };
     for overrides in &spec.overrides {
@@ -53,15 +53,15 @@ pub fn pod(
     }
     let mut metadata = template.metadata.unwrap_or_default();
     let labels = metadata.labels.get_or_insert_default();
-    labels.extend(names::member_labels(&cluster.name, id, role));
+    labels.extend(names::member_labels(&valid_spec.name, id, role));
     let wanted = desired.template(role);
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(names::TEMPLATE_HASH.into(), wanted.hash.clone());
     annotations.insert(names::MANIFEST_HASH.into(), wanted.manifest_hash.clone());
     annotations.insert(names::SHAPE_HASH.into(), wanted.shape_hash.clone());
     names::record_stage(annotations, wanted.stage);
-    metadata.name = Some(names::member(&cluster.name, id));
-    metadata.namespace = Some(cluster.namespace.clone());
+    metadata.name = Some(names::member(&valid_spec.name, id));
+    metadata.namespace = Some(valid_spec.namespace.clone());
     metadata.owner_references = ensemble.controller_owner_ref(&()).map(|owner| vec![owner]);
     let mut pod = Pod {
         metadata,
@@ -88,8 +88,8 @@ pub fn pod(
 /// until all nodes know. A member's own Service has no other endpoint, so it would lead to a
 /// terminating pod for as long as that is ready. Most of the grace period is left for the clients
 /// and the handover.
-pub(super) fn shutdown_delay_ms(cluster: &Cluster, role: Role) -> i64 {
-    let overrides = cluster.role(role).overrides.iter().flat_map(|it| &it.spec);
+pub(super) fn shutdown_delay_ms(spec: &ValidSpec, role: Role) -> i64 {
+    let overrides = spec.role(role).overrides.iter().flat_map(|it| &it.spec);
     let mut own = overrides.filter_map(|it| it.termination_grace_period_seconds);
     own.next_back()
         .unwrap_or(GRACE_PERIOD_S)
@@ -109,12 +109,12 @@ pub(crate) fn limit_to_mounts(pod: &Pod, tls: &mut Tls) {
 
 pub(crate) fn pod_spec(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     settings: &Settings,
     id: ServerId,
     role: Role,
 ) -> PodSpec {
-    let own = &cluster.role(role).pod;
+    let own = &spec.role(role).pod;
     let secrets = ensemble.spec.image_pull_secrets.iter();
     let secrets: Vec<LocalObjectReference> = secrets.cloned().collect();
     let selector = &own.node_selector;
@@ -122,48 +122,48 @@ pub(crate) fn pod_spec(
         affinity: own
             .affinity
             .clone()
-            .or_else(|| Some(apart(&cluster.name, role))),
+            .or_else(|| Some(apart(&spec.name, role))),
         automount_service_account_token: Some(false),
-        containers: vec![server(ensemble, cluster, settings, id, role)],
+        containers: vec![server(ensemble, spec, settings, id, role)],
         enable_service_links: Some(false),
-        hostname: Some(names::member(&cluster.name, id)),
+        hostname: Some(names::member(&spec.name, id)),
         image_pull_secrets: Some(secrets).filter(|secrets| !secrets.is_empty()),
         node_selector: Some(selector.clone()).filter(|selector| !selector.is_empty()),
         priority_class_name: own.priority_class_name.clone(),
         restart_policy: Some("Always".into()),
         runtime_class_name: own.runtime_class_name.clone(),
         security_context: Some(pod_security(settings, own.security_context.as_ref())),
-        subdomain: Some(names::headless_service(&cluster.name)),
+        subdomain: Some(names::headless_service(&spec.name)),
         termination_grace_period_seconds: Some(GRACE_PERIOD_S),
-        topology_spread_constraints: Some(spread(cluster, role)),
-        volumes: Some(volumes(cluster, id, role)),
+        topology_spread_constraints: Some(spread(spec, role)),
+        volumes: Some(volumes(spec, id, role)),
         ..PodSpec::default()
     }
 }
 
 fn server(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     settings: &Settings,
     id: ServerId,
     role: Role,
 ) -> Container {
     let id = id.to_string();
     let args = ["serve", CONFIG_FILE, "--home", DATA, "--id", &id];
-    let image = cluster.image.as_ref().or(cluster.release_image.as_ref());
+    let image = spec.image.as_ref().or(spec.release_image.as_ref());
     let image = image.unwrap_or(&settings.node_image);
     let read_only = |name, path| VolumeMount {
         read_only: Some(true),
         ..mount(name, path)
     };
     let mut mounts = vec![read_only("config", CONFIG), mount("data", DATA)];
-    if cluster.role(role).storage.log.is_some() {
+    if spec.role(role).storage.log.is_some() {
         mounts.push(mount("log", LOG));
     }
-    if cluster.tls.stage.has_tls() {
+    if spec.tls.stage.has_tls() {
         mounts.push(read_only(TLS_VOLUME, TLS));
     }
-    if cluster.tls.has_secret_files() {
+    if spec.tls.has_secret_files() {
         mounts.push(read_only(SECRETS_VOLUME, SECRETS));
     }
     let pull = ensemble.spec.image_pull_policy;
@@ -174,8 +174,8 @@ fn server(
         args: Some(args.map(str::to_owned).into()),
         liveness_probe: Some(probe("alive", 10, 6)),
         ports: Some(PORTS.map(|(name, port)| container_port(name, port)).into()),
-        readiness_probe: Some(readiness(cluster.role(role), image, settings)),
-        resources: cluster.role(role).resources.clone(),
+        readiness_probe: Some(readiness(spec.role(role))),
+        resources: spec.role(role).resources.clone(),
         security_context: Some(container_security()),
         // Reading a long history at the start may take minutes.
         startup_probe: Some(probe("alive", 2, 300)),
@@ -202,34 +202,34 @@ pub(super) fn container_port(name: &str, port: u16) -> ContainerPort {
     }
 }
 
-fn volumes(cluster: &Cluster, id: ServerId, role: Role) -> Vec<Volume> {
+fn volumes(spec: &ValidSpec, id: ServerId, role: Role) -> Vec<Volume> {
     let config = Volume {
         name: "config".into(),
         config_map: Some(ConfigMapVolumeSource {
-            name: names::member_config(&cluster.name, id),
+            name: names::member_config(&spec.name, id),
             ..ConfigMapVolumeSource::default()
         }),
         ..Volume::default()
     };
-    let data = match cluster.role(role).storage.ephemeral {
+    let data = match spec.role(role).storage.ephemeral {
         true => Volume {
             name: "data".into(),
             empty_dir: Some(EmptyDirVolumeSource::default()),
             ..Volume::default()
         },
-        false => claim("data", names::data_claim(&cluster.name, id)),
+        false => claim("data", names::data_claim(&spec.name, id)),
     };
     let mut volumes = vec![config, data];
-    if cluster.role(role).storage.log.is_some() {
-        volumes.push(claim("log", names::log_claim(&cluster.name, id)));
+    if spec.role(role).storage.log.is_some() {
+        volumes.push(claim("log", names::log_claim(&spec.name, id)));
     }
-    if cluster.tls.stage.has_tls() {
-        volumes.push(certificates(&cluster.name, id));
+    if spec.tls.stage.has_tls() {
+        volumes.push(certificates(&spec.name, id));
     }
-    if cluster.tls.has_secret_files() {
+    if spec.tls.has_secret_files() {
         volumes.push(secret(
             SECRETS_VOLUME,
-            names::servers_secret(&cluster.name),
+            names::servers_secret(&spec.name),
             None,
         ));
     }
@@ -333,7 +333,7 @@ fn apart(ensemble: &str, role: Role) -> Affinity {
 }
 
 /// Spreads the members of a role over the zones as evenly as possible.
-fn spread(cluster: &Cluster, role: Role) -> Vec<TopologySpreadConstraint> {
+fn spread(spec: &ValidSpec, role: Role) -> Vec<TopologySpreadConstraint> {
     let over_zones = || {
         vec![TopologySpreadConstraint {
             max_skew: 1,
@@ -342,10 +342,10 @@ fn spread(cluster: &Cluster, role: Role) -> Vec<TopologySpreadConstraint> {
             ..TopologySpreadConstraint::default()
         }]
     };
-    let own = cluster.role(role).pod.topology_spread.clone();
+    let own = spec.role(role).pod.topology_spread.clone();
     let mut constraints = own.unwrap_or_else(over_zones);
     for constraint in &mut constraints {
-        let selector = || names::label_selector(&cluster.name, Some(role));
+        let selector = || names::label_selector(&spec.name, Some(role));
         constraint.label_selector.get_or_insert_with(selector);
     }
     constraints

@@ -5,8 +5,8 @@ use k8s_openapi::api::core::v1::{
 };
 
 use crate::crd::sasl::SaslSpec;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::sasl::{FOLDER, KRB5_CONF};
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The Secret that members mount. Each mechanism has its own, since an old pod cannot start with
 /// the files of the other.
@@ -24,20 +24,20 @@ pub(crate) fn is_mounted(pod: &Pod) -> bool {
 }
 
 /// Gives the files to a pod whose first container is the server.
-pub(super) fn with_files(cluster: &Cluster, mut pod: PodSpec) -> PodSpec {
-    let Some(sasl) = &cluster.sasl else {
+pub(super) fn with_files(spec: &ValidSpec, mut pod: PodSpec) -> PodSpec {
+    let Some(sasl) = &spec.sasl else {
         return pod;
     };
     let files = Volume {
         name: FILES_VOLUME.into(),
         secret: Some(SecretVolumeSource {
-            secret_name: Some(secret_name(&cluster.name, sasl)),
+            secret_name: Some(secret_name(&spec.name, sasl)),
             ..SecretVolumeSource::default()
         }),
         ..Volume::default()
     };
     mount(&mut pod, files, FOLDER);
-    if cluster.uses_kerberos() {
+    if spec.uses_kerberos() {
         let replays = Volume {
             name: "zookeeper-replays".into(),
             empty_dir: Some(EmptyDirVolumeSource::default()),

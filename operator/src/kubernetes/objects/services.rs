@@ -21,15 +21,15 @@ use super::{Scope, names, service_port};
 use crate::crd::access::{ServiceKind, ServiceSettings};
 use crate::kubernetes::Settings;
 use crate::membership::{Role, ServerId};
-use crate::observed::{Instance, Member, Observed, Withdrawal};
-use crate::wanted::cluster::Cluster;
+use crate::observed::{Instance, Member, Observed};
+use crate::wanted::valid_spec::ValidSpec;
 
 type Selector = BTreeMap<String, String>;
 
 impl Scope<'_> {
     /// All Services. The headless one comes first, since members find each other through it.
     pub(super) fn services(&self, observed: &Observed) -> Vec<Service> {
-        let (name, own) = (&self.cluster.name, &self.ensemble.spec.services);
+        let (name, own) = (&self.spec.name, &self.ensemble.spec.services);
         let select = |role: Option<Role>, id: Option<ServerId>| {
             let mut selector = names::selector(name, role);
             // On EKS, an egress policy admits a Service only if it selects by the labels that the
@@ -37,7 +37,7 @@ impl Scope<'_> {
             selector.extend(names::labels(name));
             selector.extend(id.map(|id| (names::ID.into(), id.to_string())));
             // One member's withdrawal must not rewrite the Services of all the others.
-            let is_out = |it: &Member| it.pod.withdrawal != Withdrawal::None;
+            let is_out = |it: &Member| it.pod.is_withdrawn;
             let may_lose = id.is_none_or(|id| observed.members.get(&id).is_some_and(is_out));
             if observed.services.are_selective && may_lose {
                 selector.insert(names::STAYS.into(), "true".into());
@@ -45,14 +45,14 @@ impl Scope<'_> {
             selector
         };
         let client = self.service(names::client_service(name), select(None, None), &own.client);
-        let role = keeps_observers(self.cluster, observed).then_some(Role::Observer);
+        let role = keeps_observers(self.spec, observed).then_some(Role::Observer);
         let observers = self.service(names::observers(name), select(role, None), &own.observers);
         let mut all = vec![self.headless(), client, observers];
-        if !self.cluster.sites.is_empty() {
+        if !self.spec.sites.is_empty() {
             let (name, voters) = (names::sites_service(name), select(Some(Role::Voter), None));
             all.push(self.service_on(SITES_PORT, name, voters, &own.sites));
         }
-        let voters = (self.cluster.voters.replicas > 0).then_some(Role::Voter);
+        let voters = (self.spec.voters.replicas > 0).then_some(Role::Voter);
         for id in observed.services.hosts.keys().copied() {
             let selector = match observed.heirs_of_address(id) {
                 Some(Role::Voter) => select(voters, None),
@@ -77,12 +77,12 @@ impl Scope<'_> {
     /// since they must find each other to elect a leader.
     fn headless(&self) -> Service {
         Service {
-            metadata: self.metadata(names::headless_service(&self.cluster.name)),
+            metadata: self.metadata(names::headless_service(&self.spec.name)),
             spec: Some(ServiceSpec {
                 cluster_ip: Some("None".into()),
                 ports: Some(PORTS.map(|(name, port)| service_port(name, port)).into()),
                 publish_not_ready_addresses: Some(true),
-                selector: Some(names::selector(&self.cluster.name, None)),
+                selector: Some(names::selector(&self.spec.name, None)),
                 ..ServiceSpec::default()
             }),
             status: None,
@@ -102,7 +102,7 @@ impl Scope<'_> {
     ) -> Service {
         let mut metadata = self.metadata(name);
         let mut labels = own.labels.clone();
-        labels.extend(names::labels(&self.cluster.name));
+        labels.extend(names::labels(&self.spec.name));
         metadata.labels = Some(labels);
         metadata.annotations = Some(own.annotations.clone()).filter(|it| !it.is_empty());
         let ranges = own.load_balancer_source_ranges.clone();
@@ -134,9 +134,9 @@ impl Scope<'_> {
 
     /// The ConfigMap that tells applications how to connect.
     pub(super) fn for_clients(&self, settings: &Settings, observed: &Observed) -> ConfigMap {
-        let Cluster {
+        let ValidSpec {
             name, namespace, ..
-        } = self.cluster;
+        } = self.spec;
         let service = names::client_address(name, namespace, &settings.cluster_domain);
         let data = [
             ("connect", observed.connect_string()),
@@ -163,17 +163,16 @@ impl Scope<'_> {
 
 /// False if the observers' clients are about to need other members. Not so while the first
 /// observers start: clients stay where they have landed.
-fn keeps_observers(cluster: &Cluster, observed: &Observed) -> bool {
+fn keeps_observers(spec: &ValidSpec, observed: &Observed) -> bool {
     let observers = || {
         observed
             .members
             .values()
             .filter(|it| it.role == Role::Observer)
     };
-    let leaves =
-        |it: &Member| it.instance == Instance::Stopping || it.pod.withdrawal != Withdrawal::None;
+    let leaves = |it: &Member| it.instance == Instance::Stopping || it.pod.is_withdrawn;
     let stays = |it: &Member| it.pod.ready == Some(true) && !leaves(it);
-    cluster.observers.replicas > 0 && (observers().any(stays) || !observers().any(leaves))
+    spec.observers.replicas > 0 && (observers().any(stays) || !observers().any(leaves))
 }
 
 const CLIENT_PORT: (&str, u16) = ("tcp-client", names::CLIENT_PORT);

@@ -17,8 +17,8 @@ use crate::crd::take_over::{Alias, Phase, Record};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::{alias, names, pod};
 use crate::membership::{Membership, Role, ServerId};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::render::SESSION_SECRET;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Key of the record in its ConfigMap.
 pub(crate) const RECORD_KEY: &str = "record.json";
@@ -54,7 +54,7 @@ pub(crate) fn record(ensemble: &ZooKeeperEnsemble, name: String, record: &Record
 /// The trial name, and its address in the family of this old `server`. That address is set aside
 /// for examples, so nothing has it.
 pub(crate) fn trial_name(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     settings: &Settings,
     server: SocketAddr,
 ) -> (String, SocketAddr) {
@@ -63,22 +63,22 @@ pub(crate) fn trial_name(
         SocketAddr::V6(_) => Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1).into(),
     };
     let (service, domain) = (
-        names::headless_service(&cluster.name),
+        names::headless_service(&spec.name),
         &settings.cluster_domain,
     );
-    let host = format!("{TRIAL}.{service}.{}.svc.{domain}", cluster.namespace);
+    let host = format!("{TRIAL}.{service}.{}.svc.{domain}", spec.namespace);
     (host, SocketAddr::new(address, server.port()))
 }
 
 /// The slice with that name. It also has the old server's address, which OpenShift lets only some
 /// write. That is not ready, so nobody is led there.
 pub(crate) fn trial(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     settings: &Settings,
     record: &ConfigMap,
     server: SocketAddr,
 ) -> EndpointSlice {
-    let (_, address) = trial_name(cluster, settings, server);
+    let (_, address) = trial_name(spec, settings, server);
     let endpoints = [(address, true), (server, false)].map(|(address, is_trial)| Endpoint {
         addresses: vec![address.ip().to_string()],
         conditions: alias::readiness(is_trial),
@@ -86,11 +86,11 @@ pub(crate) fn trial(
         ..Endpoint::default()
     });
     let own = Alias {
-        service: names::headless_service(&cluster.name),
+        service: names::headless_service(&spec.name),
         hosts: Some(TRIAL.into()),
         advertise: false,
     };
-    let metadata = metadata(format!("{}.{TRIAL}", cluster.name), cluster, TRIAL, record);
+    let metadata = metadata(format!("{}.{TRIAL}", spec.name), spec, TRIAL, record);
     let mut service = alias::service(ObjectMeta::default(), &own)
         .spec
         .unwrap_or_default();
@@ -102,13 +102,13 @@ pub(crate) fn trial(
 /// resources. It goes only when both the ensemble and the StatefulSet are gone.
 pub(crate) fn placeholder(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
+    valid_spec: &ValidSpec,
     settings: &Settings,
     set: Option<&StatefulSet>,
     record: &Record,
     id: ServerId,
 ) -> Pod {
-    let member = pod::pod_spec(ensemble, cluster, settings, id, Role::Voter);
+    let member = pod::pod_spec(ensemble, valid_spec, settings, id, Role::Voter);
     let little = BTreeMap::from(
         [("cpu", "100m"), ("memory", "128Mi")]
             .map(|(key, it)| (key.to_owned(), Quantity(it.into()))),
@@ -123,7 +123,7 @@ pub(crate) fn placeholder(
         security_context: Some(pod::container_security()),
         ..Container::default()
     };
-    let mut metadata = metadata(record.pod(id), cluster, PLACEHOLDER, ensemble);
+    let mut metadata = metadata(record.pod(id), valid_spec, PLACEHOLDER, ensemble);
     let owners = metadata.owner_references.get_or_insert_default();
     owners.extend(set.and_then(|it| it.owner_ref(&())));
     Pod {
@@ -156,7 +156,7 @@ pub(crate) fn cleaner_name(placeholder: &Pod) -> String {
 /// The pod that renames `version-2` on these claims, which are given by volume. It has the image
 /// and user of the `old` pods. Its `job` is [`SEAL`] or [`SET_ASIDE`].
 pub(crate) fn cleaner(
-    cluster: &Cluster,
+    valid_spec: &ValidSpec,
     job: &str,
     placeholder: &Pod,
     old: PodSpec,
@@ -193,7 +193,7 @@ pub(crate) fn cleaner(
         ..Container::default()
     };
     Pod {
-        metadata: metadata(cleaner_name(placeholder), cluster, job, placeholder),
+        metadata: metadata(cleaner_name(placeholder), valid_spec, job, placeholder),
         spec: Some(PodSpec {
             automount_service_account_token: Some(false),
             containers: vec![container],
@@ -217,7 +217,7 @@ pub(crate) fn cleaner(
 
 /// The host name of a seat.
 pub(crate) fn old_host(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     settings: &Settings,
     record: &Record,
     id: ServerId,
@@ -226,31 +226,31 @@ pub(crate) fn old_host(
         "{}.{}.{}.svc.{}",
         record.pod(id),
         record.service,
-        cluster.namespace,
+        spec.namespace,
         settings.cluster_domain
     )
 }
 
 /// Gives the servers the old names, if they call each other by those.
-pub(crate) fn use_old_names(cluster: &Cluster, settings: &Settings, membership: &mut Membership) {
-    if let Some(record) = cluster.old_names() {
+pub(crate) fn use_old_names(spec: &ValidSpec, settings: &Settings, membership: &mut Membership) {
+    if let Some(record) = spec.old_names() {
         for (id, server) in &mut membership.servers {
-            server.address.host = old_host(cluster, settings, record, *id);
+            server.address.host = old_host(spec, settings, record, *id);
         }
     }
 }
 
 /// A `zoo.cfg` without the session secret, if clients may take their sessions to Apache's servers.
-pub(crate) fn with_shared_sessions(cluster: &Cluster, zoo_cfg: &str) -> String {
+pub(crate) fn with_shared_sessions(spec: &ValidSpec, zoo_cfg: &str) -> String {
     let lines = zoo_cfg.split_inclusive('\n');
     lines
-        .filter(|it| !cluster.is_mixed() || !it.starts_with(SESSION_SECRET))
+        .filter(|it| !spec.is_mixed() || !it.starts_with(SESSION_SECRET))
         .collect()
 }
 
 /// The old servers, while they may call the members.
-pub(crate) fn old_servers(cluster: &Cluster) -> Option<NetworkPolicyPeer> {
-    let record = cluster.take_over_record().filter(|_| cluster.is_mixed())?;
+pub(crate) fn old_servers(spec: &ValidSpec) -> Option<NetworkPolicyPeer> {
+    let record = spec.take_over_record().filter(|_| spec.is_mixed())?;
     Some(NetworkPolicyPeer {
         pod_selector: Some(LabelSelector {
             match_labels: Some(record.selector.clone()),
@@ -262,13 +262,13 @@ pub(crate) fn old_servers(cluster: &Cluster) -> Option<NetworkPolicyPeer> {
 
 fn metadata(
     name: String,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     task: &str,
     owner: &impl Resource<DynamicType = ()>,
 ) -> ObjectMeta {
     ObjectMeta {
         name: Some(name),
-        labels: Some(names::task_labels(&cluster.name, task)),
+        labels: Some(names::task_labels(&spec.name, task)),
         owner_references: owner.controller_owner_ref(&()).map(|it| vec![it]),
         ..ObjectMeta::default()
     }

@@ -25,13 +25,13 @@ use crate::observed::Observed;
 use crate::plan::wants_shipper;
 use crate::stage::Clients;
 use crate::wanted::backup::{Login, OWNER, SeedPlace, ShipPlace, Source};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::hash_of;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The makings of both pods.
 pub(crate) struct TaskPods<'a> {
     pub(crate) ensemble: &'a ZooKeeperEnsemble,
-    pub(crate) cluster: &'a Cluster,
+    pub(crate) spec: &'a ValidSpec,
     pub(crate) settings: &'a Settings,
     pub(crate) observed: &'a Observed,
 }
@@ -39,11 +39,11 @@ pub(crate) struct TaskPods<'a> {
 impl TaskPods<'_> {
     /// The shipper, if it should run.
     pub(crate) fn shipper(&self) -> Option<Pod> {
-        let (cluster, name) = (self.cluster, &self.cluster.name);
-        let backup = cluster
+        let (valid_spec, name) = (self.spec, &self.spec.name);
+        let backup = valid_spec
             .backup
             .as_ref()
-            .filter(|_| wants_shipper(cluster, self.observed))?;
+            .filter(|_| wants_shipper(valid_spec, self.observed))?;
         let mut voters: Vec<ServerId> = self
             .observed
             .known()
@@ -51,12 +51,12 @@ impl TaskPods<'_> {
             .flat_map(|it| it.voters())
             .collect();
         if voters.is_empty() {
-            voters.extend((1..).map(ServerId).take(cluster.voters.replicas));
+            voters.extend((1..).map(ServerId).take(valid_spec.voters.replicas));
         }
         let hosts = voters
             .iter()
-            .map(|id| self.settings.address(cluster, *id).client());
-        let tls = (cluster.tls.stage.clients != Clients::Plain).then_some(TLS);
+            .map(|id| self.settings.address(valid_spec, *id).client());
+        let tls = (valid_spec.tls.stage.clients != Clients::Plain).then_some(TLS);
         let mut mounts = vec![(
             SECRETS,
             pod::secret("super", names::super_secret(name), None),
@@ -96,14 +96,14 @@ impl TaskPods<'_> {
     /// The pod that seeds the first voter, if that is due. It is scheduled like a voter, because
     /// the volume may stay on its node.
     pub(crate) fn seed(&self) -> Option<Pod> {
-        let (cluster, record) = (self.cluster, self.observed.recovery.seeding()?);
-        let (source, id) = (cluster.source(record)?, ServerId(record.member));
+        let (valid_spec, record) = (self.spec, self.observed.recovery.seeding()?);
+        let (source, id) = (valid_spec.source(record)?, ServerId(record.member));
         self.observed
             .members
             .get(&id)
             .filter(|it| !it.retired && !it.lost_its_volume())?;
         let mut mounts = self.mounts_of(id, [DATA, LOG])?;
-        let backup = cluster.backup.as_ref();
+        let backup = valid_spec.backup.as_ref();
         let (from, from_log, login) = match source {
             Source::Member(from) if from == id => (DATA, Some(LOG), Login::default()),
             Source::Member(from) => {
@@ -114,13 +114,13 @@ impl TaskPods<'_> {
                 mounts.extend(self.backup_volume());
                 (BACKUP, None, own.login())
             }
-            Source::Url(..) => (BACKUP, None, cluster.restore.as_ref()?.login(backup)),
+            Source::Url(..) => (BACKUP, None, valid_spec.restore.as_ref()?.login(backup)),
         };
         let place = SeedPlace {
             from,
             into: DATA,
             zoo_cfg: &format!("{DATA}/conf/zoo.cfg"),
-            address: &self.settings.address(cluster, id),
+            address: &self.settings.address(valid_spec, id),
         };
         let mut args = source.seed_args(record, &place);
         for (flag, dir) in [("log-dir", from_log), ("log-into", Some(LOG))] {
@@ -129,7 +129,7 @@ impl TaskPods<'_> {
         }
         let container = Container {
             args: Some(args),
-            resources: (cluster.voters.resources.clone())
+            resources: (valid_spec.voters.resources.clone())
                 .or_else(|| backup?.spec.resources.clone()),
             ..Container::default()
         };
@@ -142,8 +142,8 @@ impl TaskPods<'_> {
 
     /// A member's volumes, to be mounted at these paths.
     fn mounts_of(&self, id: ServerId, [data, log]: [&'static str; 2]) -> Option<Vec<Mount>> {
-        let (name, member) = (&self.cluster.name, self.observed.members.get(&id)?);
-        let own = self.cluster.with_log_volume(member.has_log_volume);
+        let (name, member) = (&self.spec.name, self.observed.members.get(&id)?);
+        let own = self.spec.with_log_volume(member.has_log_volume);
         let own_log = own.role(member.role).storage.log.as_ref();
         let mut mounts = vec![claimed(data, names::data_claim(name, id))];
         mounts.extend(own_log.map(|_| claimed(log, names::log_claim(name, id))));
@@ -151,8 +151,8 @@ impl TaskPods<'_> {
     }
 
     fn backup_volume(&self) -> Option<Mount> {
-        self.cluster.backup.as_ref()?.spec.volume.as_ref()?;
-        Some(claimed(BACKUP, names::backup_claim(&self.cluster.name)))
+        self.spec.backup.as_ref()?.spec.volume.as_ref()?;
+        Some(claimed(BACKUP, names::backup_claim(&self.spec.name)))
     }
 
     /// A voter's placement and security around another container.
@@ -177,11 +177,11 @@ impl TaskPods<'_> {
             containers: vec![container],
             hostname: None,
             subdomain: None,
-            tolerations: self.cluster.voters.pod.tolerations.clone(),
+            tolerations: self.spec.voters.pod.tolerations.clone(),
             volumes: Some(mounts.into_iter().map(|(_, it)| it).collect()),
             ..pod::pod_spec(
                 self.ensemble,
-                self.cluster,
+                self.spec,
                 self.settings,
                 ServerId(1),
                 Role::Voter,
@@ -190,7 +190,7 @@ impl TaskPods<'_> {
     }
 
     fn pod(&self, task: &str, mut spec: PodSpec, login: Login) -> Pod {
-        let cluster = self.cluster;
+        let valid_spec = self.spec;
         let container = &mut spec.containers[0];
         // EKS adds the cluster's own region unless `env` has one, and that wins over `envFrom`.
         let region = variable("AWS_REGION", login.region);
@@ -199,17 +199,19 @@ impl TaskPods<'_> {
         }
         container.env_from = login.env_from.as_deref().map(keys);
         spec.service_account_name = login.service_account_name;
-        let mut given = Given::of(cluster, Role::Voter);
+        let mut given = Given::of(valid_spec, Role::Voter);
         // These pods go on wherever they start again.
         given.annotations.retain(|key, _| {
-            key != DO_NOT_DISRUPT || cluster.voters.pod.annotations.contains_key(key)
+            key != DO_NOT_DISRUPT || valid_spec.voters.pod.annotations.contains_key(key)
         });
         given.labels.extend(login.pod_labels);
-        given.labels.extend(names::task_labels(&cluster.name, task));
+        given
+            .labels
+            .extend(names::task_labels(&valid_spec.name, task));
         let mut pod = Pod {
             metadata: ObjectMeta {
-                name: Some(names::member(&cluster.name, task)),
-                namespace: Some(cluster.namespace.clone()),
+                name: Some(names::member(&valid_spec.name, task)),
+                namespace: Some(valid_spec.namespace.clone()),
                 labels: Some(given.labels),
                 annotations: Some(given.annotations),
                 owner_references: self
@@ -222,7 +224,7 @@ impl TaskPods<'_> {
             status: None,
         };
         // The backup's claim is resized when the shipper is created.
-        let hash = hash_of(&(&pod, cluster.backup.as_ref().map(|it| &it.spec.volume)));
+        let hash = hash_of(&(&pod, valid_spec.backup.as_ref().map(|it| &it.spec.volume)));
         pod.annotations_mut().insert(names::POD_HASH.into(), hash);
         pod
     }

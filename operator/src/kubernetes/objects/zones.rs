@@ -10,13 +10,13 @@ use super::pod::ZONE;
 use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::plan::zones::emptiest;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Draws a voter to the zones with the fewest others, unless the manifest has its own spread. The
 /// default spread alone can lose against a node with more room, and counts voters that are leaving.
 /// This is in no hash, so it restarts nobody.
-pub(crate) fn prefer_emptiest(pod: &mut Pod, cluster: &Cluster, observed: &Observed, id: ServerId) {
-    let (zones, own) = (emptiest(observed, id), &cluster.voters.pod);
+pub(crate) fn prefer_emptiest(pod: &mut Pod, spec: &ValidSpec, observed: &Observed, id: ServerId) {
+    let (zones, own) = (emptiest(observed, id), &spec.voters.pod);
     // No spread can know which voter is about to leave.
     let is_successor = observed.members.values().any(|it| it.is_outgoing());
     if zones.is_empty() || own.topology_spread.is_some() && !is_successor {

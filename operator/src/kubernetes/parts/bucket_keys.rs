@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
-use crate::kubernetes::seen::health;
+use crate::kubernetes::objects_view::health;
 use crate::status::Now;
 
 /// The memory of one pod's keys.

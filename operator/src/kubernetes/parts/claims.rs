@@ -17,11 +17,11 @@ use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::claim::{annotated, claims, claims_uid, goes_with_ensemble};
 use crate::kubernetes::objects::merge_patch::difference;
 use crate::kubernetes::objects::{names, record};
-use crate::kubernetes::seen::{adoption, outgoing, storage, whose_claim};
+use crate::kubernetes::objects_view::{adoption, outgoing, storage, whose_claim};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, Unrecoverable};
 use crate::status::Now;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Creates the claims of a new member. Unfinished claims for the other role are deleted first. They
 /// have no data, and would keep the wrong role and storage settings.
@@ -47,7 +47,7 @@ pub(crate) async fn create(
     // lost.
     let has_run = |claim: &PersistentVolumeClaim| claim.annotations().contains_key(names::STARTED);
     let unprovisioned = founder && !cx.seen.claims.iter().any(|claim| has_run(claim));
-    for mut claim in claims(&cx.ensemble, cx.cluster, id, role, founder) {
+    for mut claim in claims(&cx.ensemble, cx.spec, id, role, founder) {
         if let Some(record) = record::behind(&claim) {
             return create_claim(cx, &record).await;
         }
@@ -96,18 +96,18 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
     let committed = observed.committed.iter();
     let voters = committed.flat_map(|committed| committed.voters());
     let voters: BTreeSet<String> = voters
-        .map(|id| names::data_claim(&cx.cluster.name, id))
+        .map(|id| names::data_claim(&cx.spec.name, id))
         .collect();
     let mut annotated = Ok(());
     for claim in &cx.seen.claims {
         let own = claim.labels().get(names::ENSEMBLE_UID) == claims_uid(&cx.ensemble)
-            && whose_claim(claim, cx.cluster).is_some();
+            && whose_claim(claim, cx.spec).is_some();
         if !own || claim.metadata.deletion_timestamp.is_some() {
             continue;
         }
         let mut changes = json!({});
         let role = adoption::role(claim);
-        let goes = record::is_record(claim) || goes_with_ensemble(&cx.ensemble, cx.cluster, role);
+        let goes = record::is_record(claim) || goes_with_ensemble(&cx.ensemble, cx.spec, role);
         if goes != cx.owns(&**claim) {
             if goes {
                 check_ensemble_is_current(cx).await?;
@@ -125,7 +125,7 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
         if voters.contains(&name) && !says(names::VOTED) {
             changes["annotations"][names::VOTED] = json!("true");
         }
-        let member = whose_claim(claim, cx.cluster).and_then(|id| observed.members.get(&id));
+        let member = whose_claim(claim, cx.spec).and_then(|id| observed.members.get(&id));
         if let Some(has_log) = member.and_then(|it| it.has_log_volume)
             && says(names::STARTED)
             && !says(names::HAS_LOG)
@@ -139,9 +139,9 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
         if changes == json!({}) {
             // In a request of their own, since the cluster may refuse what the manifest asks for.
             annotated = annotated.and(keep_annotations(cx, claim).await);
-            if !cx.cluster.paused
+            if !cx.spec.paused
                 && member.is_some_and(takes_attributes)
-                && !storage::lacks_attributes(cx.cluster, claim)
+                && !storage::lacks_attributes(cx.spec, claim)
             {
                 annotated = annotated.and(keep_attributes(cx, claim).await);
             }
@@ -157,9 +157,9 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
 /// Checks that the ensemble still exists with the manifest that this pass has. An owner reference
 /// on a claim can delete data, so it must not depend on a cache.
 pub(crate) async fn check_ensemble_is_current(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
-    let what = format!("reading {}", cx.cluster.name);
+    let what = format!("reading {}", cx.spec.name);
     let api: Api<ZooKeeperEnsemble> = cx.api();
-    let live = call(&what, api.get_opt(&cx.cluster.name)).await?;
+    let live = call(&what, api.get_opt(&cx.spec.name)).await?;
     let is_current = live.is_some_and(|live| {
         live.uid() == cx.ensemble.uid()
             && live.metadata.generation == cx.ensemble.metadata.generation
@@ -174,7 +174,7 @@ pub(crate) async fn check_ensemble_is_current(cx: &EnsembleApi<'_>) -> Result<()
 /// Records on its claim that a member may have run, with the volumes of this manifest.
 pub(crate) async fn note_started(
     cx: &EnsembleApi<'_>,
-    cluster: &Cluster,
+    spec: &ValidSpec,
     id: ServerId,
 ) -> Result<(), BackendError> {
     let claim = cx.data_claim(id)?;
@@ -183,7 +183,7 @@ pub(crate) async fn note_started(
         return Ok(());
     }
     let role = adoption::role(claim);
-    let has_log = cluster.role(role).storage.log.is_some();
+    let has_log = spec.role(role).storage.log.is_some();
     let annotations = json!({
         names::STARTED: "true", names::HOME: identity, names::HAS_LOG: has_log.to_string(),
     });
@@ -207,9 +207,9 @@ async fn keep_annotations(
     cx: &EnsembleApi<'_>,
     claim: &PersistentVolumeClaim,
 ) -> Result<(), BackendError> {
-    let mut wanted = annotated(claim, &cx.cluster.role(adoption::role(claim)).storage);
-    wanted.extend(storage::open_order(cx.cluster, claim).map(|it| (names::ORDERED.into(), it)));
-    wanted.extend(outgoing::fitted(cx.cluster, claim).map(|it| (names::FITTED.into(), it)));
+    let mut wanted = annotated(claim, &cx.spec.role(adoption::role(claim)).storage);
+    wanted.extend(storage::open_order(cx.spec, claim).map(|it| (names::ORDERED.into(), it)));
+    wanted.extend(outgoing::fitted(cx.spec, claim).map(|it| (names::FITTED.into(), it)));
     if wanted == *claim.annotations() || record::is_record(claim) {
         return Ok(());
     }
@@ -247,7 +247,7 @@ async fn keep_attributes(
     cx: &EnsembleApi<'_>,
     claim: &PersistentVolumeClaim,
 ) -> Result<(), BackendError> {
-    let wanted = storage::wanted_attributes(cx.cluster, claim);
+    let wanted = storage::wanted_attributes(cx.spec, claim);
     if wanted.is_none() || wanted == storage::attributes(claim) || !storage::has_volume(claim) {
         return Ok(());
     }
@@ -320,7 +320,7 @@ pub(crate) async fn take_back(
 /// Requests the manifest's size for the volumes that are smaller.
 pub(crate) async fn grow(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), BackendError> {
     for claim in claims_of(cx, id) {
-        if let Some(wanted) = storage::new_request(cx.cluster, claim) {
+        if let Some(wanted) = storage::new_request(cx.spec, claim) {
             let patch = json!({
                 "metadata": { "resourceVersion": claim.resource_version() },
                 "spec": { "resources": { "requests": { "storage": wanted } } },
@@ -339,8 +339,8 @@ pub(crate) async fn delete(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), Bac
     claims.retain(|it| it.metadata.deletion_timestamp.is_none());
     claims.sort_by_key(|it| {
         (
-            storage::is_wrong_order(cx.cluster, it),
-            !adoption::is_log(cx.cluster, it),
+            storage::is_wrong_order(cx.spec, it),
+            !adoption::is_log(cx.spec, it),
         )
     });
     for claim in claims {
@@ -354,7 +354,7 @@ pub(crate) async fn delete(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), Bac
 
 /// The claims of a member, as last read.
 fn claims_of<'a>(cx: &'a EnsembleApi<'_>, id: ServerId) -> Vec<&'a PersistentVolumeClaim> {
-    let names = [names::data_claim, names::log_claim].map(|of| of(&cx.cluster.name, id));
+    let names = [names::data_claim, names::log_claim].map(|of| of(&cx.spec.name, id));
     names
         .iter()
         .filter_map(|name| cx.claim_seen(name).ok())

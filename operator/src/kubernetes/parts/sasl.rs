@@ -10,17 +10,17 @@ use crate::crd::sasl::SaslSpec;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::sasl::secret_name;
-use crate::kubernetes::seen::templates;
+use crate::kubernetes::objects_view::templates;
 use crate::observed::Observed;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::sasl::{files, kerberos_image};
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Makes the members' files like the user's Secret. No member is restarted while that fails.
 pub(crate) async fn update(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
-    let Some(sasl) = &cx.cluster.sasl else {
+    let Some(sasl) = &cx.spec.sasl else {
         return Ok(());
     };
-    let name = secret_name(&cx.cluster.name, sasl);
+    let name = secret_name(&cx.spec.name, sasl);
     let files = wanted(cx, sasl).await?;
     let before = secrets::find(cx, &name).await?;
     if !before.iter().any(|it| secrets::files(it) == files) {
@@ -36,16 +36,16 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
 pub(crate) async fn prepare_start(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
-) -> Result<Option<Box<Cluster>>, BackendError> {
-    let mounted = |it: &Cluster| it.sasl.as_ref().map(|sasl| secret_name(&it.name, sasl));
-    let (Some(name), Err(error)) = (mounted(cx.cluster), update(cx).await) else {
+) -> Result<Option<Box<ValidSpec>>, BackendError> {
+    let mounted = |it: &ValidSpec| it.sasl.as_ref().map(|sasl| secret_name(&it.name, sasl));
+    let (Some(name), Err(error)) = (mounted(cx.spec), update(cx).await) else {
         return Ok(None);
     };
     if secrets::metadata(cx, &name).await?.is_some() {
         tracing::warn!(%error, "starting with the last good files for SASL");
         return Ok(None);
     }
-    let working = templates::last_working(&cx.ensemble, cx.cluster, &cx.seen, observed);
+    let working = templates::last_working(&cx.ensemble, cx.spec, observed);
     match working.filter(|it| mounted(it).as_ref() != Some(&name)) {
         Some(working) if error.class() == Class::Refused => Ok(Some(working.into())),
         _ => Err(error),
@@ -54,9 +54,9 @@ pub(crate) async fn prepare_start(
 
 /// The files that members would get. A refusal says what is wrong with the Secret.
 pub(crate) async fn wanted(cx: &EnsembleApi<'_>, sasl: &SaslSpec) -> Result<Files, BackendError> {
-    let (cluster, name) = (cx.cluster, &sasl.secret_name);
-    if cluster.uses_kerberos()
-        && cluster.image.is_none()
+    let (spec, name) = (cx.spec, &sasl.secret_name);
+    if spec.uses_kerberos()
+        && spec.image.is_none()
         && kerberos_image(&cx.settings.node_image).is_none()
     {
         let words =
@@ -69,7 +69,7 @@ pub(crate) async fn wanted(cx: &EnsembleApi<'_>, sasl: &SaslSpec) -> Result<File
     // Those who may edit an ensemble choose its image. They must not get at just any Secret that
     // way.
     cx.check_ours(&found).map_err(|_| {
-        let label = names::named(&cluster.name);
+        let label = names::named(&spec.name);
         wrong(format!(
             "it is not meant for this ensemble; run `kubectl label secret {name} {label}`"
         ))

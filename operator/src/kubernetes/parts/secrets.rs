@@ -13,8 +13,8 @@ use crate::crd::sites::Home;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced, post};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::{common, names};
-use crate::kubernetes::seen::adoption::is_of_earlier_ensemble;
-use crate::kubernetes::seen::ask_at;
+use crate::kubernetes::objects_view::adoption::is_of_earlier_ensemble;
+use crate::kubernetes::objects_view::ask_at;
 use crate::reconfigure::new_password;
 use crate::wanted::render::{
     SESSION_SECRET, SUPER_DIGEST, kept_session_secret, session_secret, super_digest,
@@ -61,21 +61,21 @@ pub(crate) async fn for_servers(
 ) -> Result<ServerSecrets, BackendError> {
     let super_digest = super_digest(&super_password(cx).await?);
     // A site may have the files of a former history, and must go by its home.
-    let session = kept_session_secret(cx.seen.files()).filter(|_| cx.cluster.home.is_none());
-    let has_files = cx.cluster.tls.has_secret_files();
+    let session = kept_session_secret(cx.seen.files()).filter(|_| cx.spec.home.is_none());
+    let has_files = cx.spec.tls.has_secret_files();
     if session.is_some() && !has_files {
         return Ok(ServerSecrets {
             super_digest,
             session,
         });
     }
-    let name = names::servers_secret(&cx.cluster.name);
+    let name = names::servers_secret(&cx.spec.name);
     let before = find(cx, &name).await?;
     let stored = before.as_ref().map(files).unwrap_or_default();
     // A site keeps the last good files from its home. They include the session secret.
     let mut wanted = stored.clone();
-    wanted.retain(|_, _| cx.cluster.home.is_some());
-    if let Some(name) = cx.cluster.site_secret(cx.ensemble.status.as_ref())
+    wanted.retain(|_, _| cx.spec.home.is_some());
+    if let Some(name) = cx.spec.site_secret(cx.ensemble.status.as_ref())
         && let Ok((_, files)) = Box::pin(from_home(cx.client, &cx.ensemble, name)).await?
     {
         wanted.extend(files);
@@ -121,7 +121,7 @@ pub(crate) async fn from_home(
 
 /// The superuser password, created if there is none yet.
 pub(crate) async fn super_password(cx: &EnsembleApi<'_>) -> Result<String, BackendError> {
-    let name = names::super_secret(&cx.cluster.name);
+    let name = names::super_secret(&cx.spec.name);
     if let Some(password) = stored_password(cx).await? {
         return Ok(password);
     }
@@ -139,7 +139,7 @@ pub(crate) async fn super_password(cx: &EnsembleApi<'_>) -> Result<String, Backe
 
 /// The password in this ensemble's Secret, if that exists.
 pub(crate) async fn stored_password(cx: &EnsembleApi<'_>) -> Result<Option<String>, BackendError> {
-    let secret = find(cx, &names::super_secret(&cx.cluster.name)).await?;
+    let secret = find(cx, &names::super_secret(&cx.spec.name)).await?;
     secret.as_ref().map(password_in).transpose()
 }
 
@@ -166,8 +166,8 @@ pub(crate) async fn write(
         ..Secret::default()
     };
     secret.metadata.name = Some(name.to_owned());
-    secret.labels_mut().extend(names::labels(&cx.cluster.name));
-    common::update(&mut secret.metadata, cx.cluster);
+    secret.labels_mut().extend(names::labels(&cx.spec.name));
+    common::update(&mut secret.metadata, cx.spec);
     let lacks_owner = secret.owner_references().is_empty();
     if lacks_owner {
         secret

@@ -17,8 +17,8 @@ use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::claim::order;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::task::{TaskPods, backup_claim};
-use crate::kubernetes::seen::quota::{Quota, charge};
-use crate::kubernetes::seen::{address_of, by_name, health, storage, task, volume};
+use crate::kubernetes::objects_view::quota::{Quota, charge};
+use crate::kubernetes::objects_view::{address_of, by_name, health, storage, task, volume};
 use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::observed::backup::{Backup, Task};
@@ -94,7 +94,7 @@ None => Ok(()),
             // The scheduler quotes a claim that is deleted. Only the start of a pod makes another.
             Task::Failing(why) if why.contains("persistentvolumeclaim \"") => Task::Outdated,
             Task::Running | Task::Failing(_)
-                if !cx.cluster.paused && self.keys.have_changed(cx, pod).await =>
+                if !cx.spec.paused && self.keys.have_changed(cx, pod).await =>
             {
                 Task::Outdated
             }
@@ -138,7 +138,7 @@ async fn start_shipper(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), 
     };
     secrets::super_password(cx).await?;
     let Some(volume) = cx
-        .cluster
+        .spec
         .backup
         .as_ref()
         .and_then(|it| it.spec.volume.as_ref())
@@ -173,7 +173,7 @@ async fn follow_volume(
     pod: &mut Pod,
     claim: &PersistentVolumeClaim,
 ) -> Result<(), BackendError> {
-    let selector = &cx.cluster.voters.pod.node_selector;
+    let selector = &cx.spec.voters.pod.node_selector;
     let name = claim.spec.as_ref().and_then(|it| it.volume_name.as_ref());
     let Some(name) = name.filter(|_| !selector.is_empty()) else {
         return Ok(());
@@ -220,7 +220,7 @@ async fn find_claim(
     cx: &EnsembleApi<'_>,
     volume: &BackupVolume,
 ) -> Result<PersistentVolumeClaim, BackendError> {
-    let ensemble = &cx.cluster.name;
+    let ensemble = &cx.spec.name;
     let wanted = backup_claim(ensemble, volume);
     let name = wanted.name_any();
     match cx.get::<PersistentVolumeClaim>("claim", &name).await? {
@@ -269,19 +269,19 @@ pub(crate) async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), Backen
 }
 
 pub(crate) fn pod_seen<'a>(cx: &'a EnsembleApi<'_>, task: &str) -> Option<&'a Pod> {
-    by_name(&cx.seen.pods, &names::member(&cx.cluster.name, task)).filter(|it| is_task(cx, *it))
+    by_name(&cx.seen.pods, &names::member(&cx.spec.name, task)).filter(|it| is_task(cx, *it))
 }
 
 /// True if the operator has made a pod, for this ensemble or an earlier one of its name.
 fn is_task(cx: &EnsembleApi<'_>, pod: &impl ResourceExt) -> bool {
-    pod.labels().get(names::ENSEMBLE) == Some(&cx.cluster.name)
+    pod.labels().get(names::ENSEMBLE) == Some(&cx.spec.name)
         && pod.annotations().contains_key(names::POD_HASH)
 }
 
 pub(crate) fn pods<'a>(cx: &'a EnsembleApi<'_>, observed: &'a Observed) -> TaskPods<'a> {
     TaskPods {
         ensemble: &cx.ensemble,
-        cluster: cx.cluster,
+        spec: cx.spec,
         settings: cx.settings,
         observed,
     }

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::observed::{Observed, UpdateSlot};
 use crate::plan;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 use super::queue::Key;
 
@@ -43,22 +43,22 @@ impl UpdateSlots {
     /// once all members are back.
     pub(crate) fn of(
         &self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         desired: &Desired,
         observed: &Observed,
     ) -> UpdateSlot {
         let key = Key {
-            namespace: cluster.namespace.clone(),
-            name: cluster.name.clone(),
+            namespace: spec.namespace.clone(),
+            name: spec.name.clone(),
         };
-        let plan = plan::next(cluster, desired, observed);
+        let plan = plan::next(spec, desired, observed);
         let next = plan.next.as_ref();
         let restarts = next.is_some_and(|step| plan::is_for_release(desired, observed, step));
         let mut taken = self.taken();
         // Other pending work may never finish, for example a volume that cannot be expanded. Other
         // ensembles need not wait for that.
-        if cluster.paused
-            || cluster.suspended
+        if spec.paused
+            || spec.suspended
             || !restarts && !plan.waits_for_canary() && observed.is_whole()
         {
             taken.remove(&key);
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
     use crate::contact::Contact;
     use crate::crd::ZooKeeperEnsemble;
-    use crate::kubernetes::context::{Context, Memory, View};
+    use crate::kubernetes::context::{Context, ReconcileCache, View};
     use crate::kubernetes::controller::tell_unreadable;
     use crate::kubernetes::objects::names;
     use crate::kubernetes::pass::pass;
@@ -111,25 +111,25 @@ mod tests {
     use crate::wanted::desired::desired;
 
     /// An ensemble at rest, and its manifest under the next release.
-    fn ensemble(name: &str) -> (Observed, Cluster) {
+    fn ensemble(name: &str) -> (Observed, ValidSpec) {
         let manifest = format!(
             "{{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {{name: {name}, namespace: ns}}, spec: {{}}}}"
         );
-        let cluster = crate::wanted::validate::parse(&manifest)
+        let spec = crate::wanted::validate::parse(&manifest)
             .and_then(|ensemble| crate::wanted::validate::validate(&ensemble))
             .unwrap();
         let mut world = Observed::default();
-        carry_out(&cluster, &desired(&cluster), &mut world);
+        carry_out(&spec, &desired(&spec), &mut world);
         let release_image = Some("node:2".into());
-        let cluster = Cluster {
+        let spec = ValidSpec {
             release_image,
-            ..cluster
+            ..spec
         };
-        (world, cluster)
+        (world, spec)
     }
 
-    fn slot(slots: &UpdateSlots, (world, cluster): &(Observed, Cluster)) -> UpdateSlot {
-        slots.of(cluster, &desired(cluster), world)
+    fn slot(slots: &UpdateSlots, (world, spec): &(Observed, ValidSpec)) -> UpdateSlot {
+        slots.of(spec, &desired(spec), world)
     }
 
     #[test]
@@ -290,11 +290,11 @@ mod tests {
         let behind = UpdateSlot::Behind(vec!["ns/a".into()]);
         for objects in [objects, unread] {
             let ctx = context(objects, Some(report.clone()));
-            let memory = &mut Memory::default();
+            let cache = &mut ReconcileCache::default();
             let mut slots = Vec::new();
             for _ in 0..3 {
                 let now = Timestamp::UNIX_EPOCH;
-                let outcome = pass(&ctx, Arc::clone(&a), view.clone(), memory, now).await;
+                let outcome = pass(&ctx, Arc::clone(&a), view.clone(), cache, now).await;
                 let done = outcome.map(|outcome| outcome.done);
                 assert!(!matches!(done, Ok(None | Some(Ok(())))), "{done:?}");
                 slots.push(slot(&ctx.turns, &ensemble("b")));
@@ -332,9 +332,9 @@ mod tests {
             let (namespace, name) = ("ns".into(), "a".into());
             ctx.turns.resume(Key { namespace, name });
             let a = Arc::new(serde_json::from_value(object).unwrap());
-            let (view, memory) = (view.clone(), &mut Memory::default());
+            let (view, cache) = (view.clone(), &mut ReconcileCache::default());
             // Most of the pass fails, which does not matter here.
-            let _ = pass(&ctx, a, view, memory, Timestamp::UNIX_EPOCH).await;
+            let _ = pass(&ctx, a, view, cache, Timestamp::UNIX_EPOCH).await;
             slots.push(slot(&ctx.turns, &ensemble("b")));
         }
         assert_eq!(
@@ -351,7 +351,7 @@ mod tests {
         ctx.turns.resume(key.clone());
         let (error, metadata) = ("no such field".into(), Default::default());
         let invalid = InvalidObject { error, metadata };
-        tell_unreadable(&ctx, key, Memory::default(), invalid).await;
+        tell_unreadable(&ctx, key, ReconcileCache::default(), invalid).await;
         assert_eq!(slot(&ctx.turns, &ensemble("b")), UpdateSlot::Ours);
     }
 }

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 
 use crate::crd::ZooKeeperEnsemble;
-use crate::kubernetes::seen::{condition, id_of};
+use crate::kubernetes::objects_view::{condition, id_of};
 use crate::membership::ServerId;
 
 /// The classes of ensembles, the most urgent first.

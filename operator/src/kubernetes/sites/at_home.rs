@@ -11,8 +11,8 @@ use crate::certificates::{Files, Store, seal_site_secret};
 use crate::crd::access::ServiceKind;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::objects_view::health::elapsed;
 use crate::kubernetes::parts::secrets::{self, SessionSecret};
-use crate::kubernetes::seen::health::elapsed;
 use crate::observed::Observed;
 use crate::observed::sites::Sites;
 use crate::status::Now;
@@ -21,20 +21,20 @@ use crate::wanted::render::session_secret;
 
 /// A home's memory of its load balancer and of the Secrets that it has written.
 #[derive(Debug, Default)]
-pub(crate) struct Offers {
+pub(crate) struct SiteSecrets {
     /// The address of the load balancer, and when that was read.
     balancer: Option<(String, Now)>,
     /// By each Secret's name: the hash of its content, and when that was checked.
     written: BTreeMap<String, (String, Now)>,
 }
 
-impl Offers {
+impl SiteSecrets {
     /// The way for sites to this ensemble.
     pub(crate) async fn way(&mut self, cx: &EnsembleApi<'_>) -> Result<Sites, BackendError> {
-        let (name, namespace) = (&cx.cluster.name, &cx.cluster.namespace);
+        let (name, namespace) = (&cx.spec.name, &cx.spec.namespace);
         let (service, domain) = (names::sites_service(name), &cx.settings.cluster_domain);
         let address = match cx.ensemble.spec.services.sites.type_ {
-            _ if cx.cluster.sites.iter().all(|it| it.address.is_some()) => None,
+            _ if cx.spec.sites.iter().all(|it| it.address.is_some()) => None,
             ServiceKind::LoadBalancer => self.balancer(cx, &service).await?,
             _ => Some(format!("{service}.{namespace}.svc.{domain}:{PORT}")),
         };
@@ -76,9 +76,9 @@ impl Offers {
         let known = self.written.keys().cloned();
         let known = known.chain(records.map(|it| it.secret_name.clone()));
         let mut wanted = BTreeMap::from_iter(known.map(|name| (name, Some(Files::new()))));
-        for site in &cx.cluster.sites {
-            let files = store.site_files(cx.cluster, observed, site);
-            wanted.insert(site.secret_name(&cx.cluster.name), files);
+        for site in &cx.spec.sites {
+            let files = store.site_files(cx.spec, observed, site);
+            wanted.insert(site.secret_name(&cx.spec.name), files);
         }
         let mut outcome = Ok(());
         for (name, files) in wanted {

@@ -10,30 +10,30 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::crd::sites::Home;
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::objects_view::health::elapsed;
 use crate::kubernetes::parts::secrets::{self, SessionSecret};
-use crate::kubernetes::seen::health::elapsed;
 use crate::status::Now;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// A site's memory of its Secret.
 #[derive(Debug, Default)]
-pub(crate) struct Carried {
+pub(crate) struct HomeSecret {
     /// Its name, when it was read, and what it said.
     read: Option<(String, Now, Result<Home, String>)>,
     /// What the members' copy says.
     delivered: Option<Home>,
 }
 
-impl Carried {
+impl HomeSecret {
     /// Gives the manifest of a site what its Secret says.
     pub(crate) async fn complete(
         &mut self,
         client: &Client,
         ensemble: &ZooKeeperEnsemble,
-        cluster: &mut Cluster,
+        spec: &mut ValidSpec,
         now: Now,
     ) -> Result<(), ApiError> {
-        let Some(name) = cluster.site_secret(ensemble.status.as_ref()) else {
+        let Some(name) = spec.site_secret(ensemble.status.as_ref()) else {
             return Ok(());
         };
         let home = match &self.read {
@@ -46,7 +46,7 @@ impl Carried {
                 home
             }
         };
-        cluster.set_home(home);
+        spec.set_home(home);
         Ok(())
     }
 

@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::api::ensemble::EnsembleApi;
 use super::objects::names::{STANDBY, data_claim};
+use super::objects_view::by_name;
 use super::parts::claims::patch_claim;
-use super::seen::by_name;
 use crate::backend::BackendError;
 use crate::membership::ServerId;
 use crate::observed::Observed;
@@ -15,7 +15,7 @@ use crate::observed::Observed;
 /// The marks on the members' claims, also on those of an earlier ensemble that this one is about to
 /// adopt.
 pub(super) fn marks(cx: &EnsembleApi<'_>, found: &Observed) -> Vec<String> {
-    let claim = |id: &ServerId| by_name(&cx.seen.claims, &data_claim(&cx.cluster.name, *id));
+    let claim = |id: &ServerId| by_name(&cx.seen.claims, &data_claim(&cx.spec.name, *id));
     let claims = found.members.keys().filter_map(claim);
     let marks = claims.filter_map(|it| it.annotations().get(STANDBY));
     marks.cloned().collect()

@@ -18,8 +18,8 @@ use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::take_over as objects;
+use crate::kubernetes::objects_view::{by_name, health};
 use crate::kubernetes::parts::{sasl, secrets};
-use crate::kubernetes::seen::{by_name, health};
 use crate::observed::take_over::{Seats, replicas};
 use crate::plan::take_over::check::{Logins, OldServers, config_maps};
 use crate::status::Now;
@@ -61,7 +61,7 @@ impl Check {
         let Some(since) = self.trial_since.filter(|_| !self.has_resolved) else {
             return Ok(());
         };
-        let (host, address) = objects::trial_name(cx.cluster, cx.settings, server);
+        let (host, address) = objects::trial_name(cx.spec, cx.settings, server);
         let waited = health::elapsed(since, cx.now);
         if waited >= SPREAD && members.leads_to(&host, &address.to_string()).await {
             publish_trial(cx, server, false).await?;
@@ -130,7 +130,7 @@ async fn examine(
         true => logins(cx, members, &contact).await?,
         false => Ok(BTreeMap::new()),
     };
-    Ok(old.obstacles(cx.cluster, &logins))
+    Ok(old.obstacles(cx.spec, &logins))
 }
 
 /// Tries each password of `spec.sasl` on an old server. Of Kerberos, only the form of the Secret
@@ -141,11 +141,11 @@ async fn logins(
     server: &Contact,
 ) -> Result<Logins, BackendError> {
     let mut tried = BTreeMap::new();
-    let Some(spec) = &cx.cluster.sasl else {
+    let Some(spec) = &cx.spec.sasl else {
         return Ok(Ok(tried));
     };
     let is_usable = refusal(sasl::wanted(cx, spec).await)?;
-    if is_usable.is_err() || cx.cluster.uses_kerberos() {
+    if is_usable.is_err() || cx.spec.uses_kerberos() {
         return Ok(is_usable.map(|_| tried));
     }
     for (user, password) in secrets::files(&secrets::read(cx, &spec.secret_name).await?) {
@@ -165,9 +165,9 @@ async fn publish_trial(
     server: SocketAddr,
     has_name: bool,
 ) -> Result<(), BackendError> {
-    let record = by_name(&cx.seen.configs, &objects::record_name(&cx.cluster.name));
+    let record = by_name(&cx.seen.configs, &objects::record_name(&cx.spec.name));
     let record = record.ok_or_else(|| ApiError::outdated("trying a name", "the record is gone"))?;
-    let mut slice = objects::trial(cx.cluster, cx.settings, record, server);
+    let mut slice = objects::trial(cx.spec, cx.settings, record, server);
     if !has_name {
         slice.endpoints = Some(Vec::new());
     }

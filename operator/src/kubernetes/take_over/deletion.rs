@@ -46,7 +46,7 @@ pub(crate) async fn goes_ahead(
 
 /// Gives the ensemble its finalizer, or takes it away.
 pub(super) async fn update(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
-    let record = cx.cluster.take_over_record();
+    let record = cx.spec.take_over_record();
     let is_due = record.is_some_and(|it| it.phase == Phase::Moving);
     if is_due == is_held(&cx.ensemble) || cx.ensemble.metadata.deletion_timestamp.is_some() {
         return Ok(());

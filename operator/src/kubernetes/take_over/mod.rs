@@ -20,8 +20,8 @@ use super::api::ensemble::EnsembleApi;
 use super::members::Members;
 use super::objects::names::{CLIENT_PORT, is_for};
 use super::objects::take_over as objects;
+use super::objects_view::{self, by_name, health};
 use super::parts::claims::check_ensemble_is_current;
-use super::seen::{self, by_name, health};
 use crate::backend::{BackendError, ask_all};
 use crate::contact::Contact;
 use crate::crd::take_over::{Phase, Record};
@@ -58,7 +58,7 @@ impl Source {
         found: &Observed,
         has_old_names: bool,
     ) -> Result<OldSet, BackendError> {
-        let wanted = cx.cluster.take_over.as_ref();
+        let wanted = cx.spec.take_over.as_ref();
         let wanted = wanted.filter(|it| it.progress != Progress::Over);
         self.read(cx, wanted).await?;
         let (record, has_set) = (self.record(cx), self.set.is_some());
@@ -80,7 +80,7 @@ impl Source {
         };
         let Some(wanted) = wanted else { return Ok(old) };
         let (seats, taken) = (&mut old.seats, wanted.seats.min(found.members.len() as u32));
-        match (&self.set, cx.cluster.take_over_record()) {
+        match (&self.set, cx.spec.take_over_record()) {
             (None, Some(it)) if taken >= it.seats => {}
             (None, _) => {
                 let name = &wanted.stateful_set;
@@ -101,13 +101,13 @@ impl Source {
                 Err(why) => seats.obstacle = Some(why),
             },
         }
-        if let Some(record) = cx.cluster.old_names() {
+        if let Some(record) = cx.spec.old_names() {
             old.seats.names = self.holders(cx, record).state();
             let ready = self.pods.iter().filter(|(_, it)| progress::is_ready(it));
             let is_stopped = |id: &ServerId| found.members.get(id).is_some_and(|it| !it.may_run());
             old.seats.returned = ready.map(|(id, _)| *id).filter(is_stopped).collect();
             old.servers = self.ask_old_servers(cx, members, record, found).await?;
-            old.listed = Some(progress::listed(cx.cluster, cx.settings, record));
+            old.listed = Some(progress::listed(cx.spec, cx.settings, record));
         }
         let ids = found.members.keys().chain(old.servers.keys());
         self.judge_names(cx, members, wanted, ids, &mut old.seats)
@@ -123,7 +123,7 @@ impl Source {
         (self.set, self.ended, self.pods, self.services) = Default::default();
         if wanted.is_none() {
             check_over(cx).await?;
-            self.ended = progress::ended(cx.cluster, &cx.seen);
+            self.ended = progress::ended(cx.spec, &cx.seen);
         }
         let record = self.record(cx).cloned();
         let ended = self.ended.as_ref().map(|it| &it.stateful_set);
@@ -143,7 +143,7 @@ impl Source {
     }
 
     fn record<'a>(&'a self, cx: &EnsembleApi<'a>) -> Option<&'a Record> {
-        cx.cluster.take_over_record().or(self.ended.as_ref())
+        cx.spec.take_over_record().or(self.ended.as_ref())
     }
 
     fn holders<'a>(&'a self, cx: &'a EnsembleApi<'_>, record: &Record) -> Holders<'a> {
@@ -167,14 +167,14 @@ impl Source {
         if self.ended.is_none() || self.set.is_some() {
             return Ok(());
         }
-        let is_dropped = cx.cluster.take_over.is_none();
+        let is_dropped = cx.spec.take_over.is_none();
         for pod in &cx.seen.pods {
             if is_for(pod.labels(), objects::SEAL) || is_dropped && objects::is_placeholder(pod) {
                 check_ensemble_is_current(cx).await?;
                 cx.delete(&**pod).await?;
             }
         }
-        match by_name(&cx.seen.configs, &objects::archive_name(&cx.cluster.name)) {
+        match by_name(&cx.seen.configs, &objects::archive_name(&cx.spec.name)) {
             Some(archive) if is_dropped => cx.delete(archive).await,
             _ => Ok(()),
         }
@@ -195,7 +195,7 @@ impl Source {
         members: &impl Members,
         step: &SeatStep,
     ) -> Result<(), BackendError> {
-        let name = objects::record_name(&cx.cluster.name);
+        let name = objects::record_name(&cx.spec.name);
         let stored = by_name(&cx.seen.configs, &name);
         let record = || found(self.record(cx));
         let (set, for_real) = (|| found(self.set.as_ref()), PatchParams::default());
@@ -214,8 +214,7 @@ impl Source {
             }
             SeatStep::Hold(id) => {
                 let (ensemble, set) = (&cx.ensemble, self.set.as_ref());
-                let pod =
-                    objects::placeholder(ensemble, cx.cluster, cx.settings, set, record()?, *id);
+                let pod = objects::placeholder(ensemble, cx.spec, cx.settings, set, record()?, *id);
                 Ok(cx.create("pod", &pod).await.map(drop)?)
             }
             SeatStep::Seal(id) => self.clean(cx, objects::SEAL, *id).await,
@@ -223,7 +222,7 @@ impl Source {
             SeatStep::Release(id) => cx.delete(found(self.pods.get(id))?).await,
             SeatStep::Scale(replicas) => scale(cx, set()?, *replicas, &for_real).await,
             SeatStep::End => {
-                let name = objects::archive_name(&cx.cluster.name);
+                let name = objects::archive_name(&cx.spec.name);
                 cx.check_name::<ConfigMap>(&name).await?;
                 cx.apply(&objects::record(&cx.ensemble, name, record()?))
                     .await?;
@@ -249,8 +248,8 @@ impl Source {
             if objects::is_placeholder(pod) {
                 cx.check_ours(pod)?;
             } else if !found.members.contains_key(id) {
-                let mut address = cx.settings.address(cx.cluster, *id);
-                address.host = objects::old_host(cx.cluster, cx.settings, record, *id);
+                let mut address = cx.settings.address(cx.spec, *id);
+                address.host = objects::old_host(cx.spec, cx.settings, record, *id);
                 let server =
                     progress::old_server(pod, address, &cx.desired.voter.hash, reports.get(id));
                 servers.insert(*id, server);
@@ -272,7 +271,7 @@ impl Source {
         let before = std::mem::take(&mut self.since);
         for id in ids.copied() {
             let at_pod = cx
-                .cluster
+                .spec
                 .old_names()
                 .filter(|_| seats.names != Names::Withdrawn(id));
             let pod = cx.pod_seen(id).or(self.pods.get(&id));
@@ -281,7 +280,7 @@ impl Source {
                 continue;
             };
             let since = before.get(&key).copied().flatten();
-            let host = at_pod.map(|it| objects::old_host(cx.cluster, cx.settings, it, id));
+            let host = at_pod.map(|it| objects::old_host(cx.spec, cx.settings, it, id));
             if since.is_none_or(|it| health::elapsed(it, cx.now) <= wanted.dns_wait) {
                 seats.moved.insert(id);
             } else if let Some(host) = host
@@ -355,7 +354,7 @@ impl Source {
             }
         }
         let old = spec.template.spec.unwrap_or_default();
-        let pod = objects::cleaner(cx.cluster, job, placeholder, old, &claims);
+        let pod = objects::cleaner(cx.spec, job, placeholder, old, &claims);
         Ok(cx.create("pod", &pod).await.map(drop)?)
     }
 }
@@ -363,8 +362,8 @@ impl Source {
 /// A take-over without any record has ended, unless the server that goes last is there. Then the
 /// aliases would mix two histories.
 async fn check_over(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
-    let archive = by_name(&cx.seen.configs, &objects::archive_name(&cx.cluster.name));
-    let (Some(wanted), None) = (&cx.cluster.take_over, archive) else {
+    let archive = by_name(&cx.seen.configs, &objects::archive_name(&cx.spec.name));
+    let (Some(wanted), None) = (&cx.spec.take_over, archive) else {
         return Ok(());
     };
     let set = &wanted.stateful_set;
@@ -376,7 +375,7 @@ async fn check_over(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
     Err(BackendError::Contradiction(format!(
         "the old server {name} exists, but no take-over is under way. To begin one, move takeOver and aliases to a new ensemble. \
          If one was under way, restore ConfigMap {}. If it has finished, scale StatefulSet {set} to 0",
-        objects::record_name(&cx.cluster.name)
+        objects::record_name(&cx.spec.name)
     )))
 }
 
@@ -396,7 +395,7 @@ async fn inspect(
     )
     .await?;
     let record = first_inspection(set, &config)?;
-    progress::check_alias(cx.cluster, &record).map(|()| record)
+    progress::check_alias(cx.spec, &record).map(|()| record)
 }
 
 async fn ask(members: &impl Members, pod: &Pod) -> Result<(ServerId, String), String> {
@@ -415,7 +414,7 @@ async fn read_pod(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Pod>, ApiEr
 }
 
 fn client_port(pod: &Pod) -> Option<String> {
-    seen::address_of(pod, CLIENT_PORT)
+    objects_view::address_of(pod, CLIENT_PORT)
 }
 
 /// An object that the step was planned with.

@@ -79,7 +79,7 @@ impl Holders<'_> {
 /// Reads those Services of the aliases that select pods.
 pub(super) async fn selecting(cx: &EnsembleApi<'_>) -> Result<Vec<Service>, ApiError> {
     let mut all = Vec::new();
-    for alias in &cx.cluster.aliases {
+    for alias in &cx.spec.aliases {
         let found: Option<Service> = cx.get("Service", &alias.service).await?;
         all.extend(found.filter(|it| selector(it).is_some_and(|it| !it.is_empty())));
     }

@@ -10,39 +10,33 @@ use crate::crd::take_over::{Phase, Record};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::take_over as objects;
-use crate::kubernetes::seen::{Seen, by_name, condition, task, whose_claim};
+use crate::kubernetes::objects_view::{ObjectsView, by_name, condition, task, whose_claim};
 use crate::membership::{Address, Membership, Role, Server, ServerId};
 use crate::observed::backup::Task;
 use crate::observed::query::Report;
 use crate::observed::take_over::Occupant;
 use crate::observed::{Instance, Member, PodFacts};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::take_over::Progress;
+use crate::wanted::valid_spec::ValidSpec;
 use crate::wanted::validate::Problem;
 
 /// Finds how far the take-over has come, or why the manifest does not fit that.
 pub(crate) fn progress(
     ensemble: &ZooKeeperEnsemble,
-    cluster: &Cluster,
-    seen: &Seen,
+    spec: &ValidSpec,
+    seen: &ObjectsView,
 ) -> Result<Progress, Problem> {
     let problem = |message: String| Problem {
         path: "spec.takeOver".into(),
         message,
     };
-    let (name, wanted) = (
-        objects::record_name(&cluster.name),
-        cluster.take_over.as_ref(),
-    );
+    let (name, wanted) = (objects::record_name(&spec.name), spec.take_over.as_ref());
     let Some(config) = by_name(&seen.configs, &name) else {
         let is_new = ensemble
             .status
             .as_ref()
             .is_none_or(|it| it.initial.is_none())
-            && seen
-                .claims
-                .iter()
-                .all(|it| whose_claim(it, cluster).is_none());
+            && seen.claims.iter().all(|it| whose_claim(it, spec).is_none());
         return match wanted {
             Some(_) if is_new => Ok(Progress::New),
             Some(it) if !it.finish => Err(problem("only a new ensemble can take seats, so move it and the aliases to one with another name; if this one has finished, leave finish: true".into())),
@@ -62,16 +56,16 @@ pub(crate) fn progress(
         Some(it) if record.phase > Phase::Moving && (!it.finish || it.seats < record.seats) => Err(
             problem("no seat can go back after finish; set it as it was".into()),
         ),
-        Some(_) => check_alias(cluster, &record)
+        Some(_) => check_alias(spec, &record)
             .map(|()| Progress::Recorded(record.clone()))
             .map_err(problem),
     }
 }
 
-/// The record of a take-over that has ended. After one by release 0.2.0, only the placeholders tell
-/// of it.
-pub(crate) fn ended(cluster: &Cluster, seen: &Seen) -> Option<Record> {
-    if let Some(config) = by_name(&seen.configs, &objects::archive_name(&cluster.name)) {
+/// The record of a take-over that has ended. Format 3 (0.2.0) stored none, so only the placeholders
+/// tell of it.
+pub(crate) fn ended(spec: &ValidSpec, seen: &ObjectsView) -> Option<Record> {
+    if let Some(config) = by_name(&seen.configs, &objects::archive_name(&spec.name)) {
         return record_in(config).ok();
     }
     let placeholders = seen.pods.iter().filter(|it| objects::is_placeholder(it));
@@ -98,14 +92,14 @@ pub(super) fn record_in(config: &ConfigMap) -> Result<Record, serde_json::Error>
 
 /// Checks that an alias keeps the names by which the servers call each other.
 pub(crate) fn check_alias(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     Record {
         service,
         stateful_set,
         ..
     }: &Record,
 ) -> Result<(), String> {
-    let mut aliases = cluster.aliases.iter();
+    let mut aliases = spec.aliases.iter();
     match aliases.any(|it| it.service == *service && it.hosts.as_ref() == Some(stateful_set)) {
         true => Ok(()),
         false => Err(format!(
@@ -117,11 +111,11 @@ pub(crate) fn check_alias(
 /// Puts the members' own names in place of the old ones, so that the reports count as this
 /// ensemble's. Returns true if there were any.
 pub(crate) fn translate(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     settings: &Settings,
     reports: &mut BTreeMap<ServerId, Report>,
 ) -> bool {
-    let Some(record) = cluster.old_names() else {
+    let Some(record) = spec.old_names() else {
         return false;
     };
     let is_old = |(id, it): (&ServerId, &Server)| record.is_old_name(*id, &it.address.host);
@@ -130,24 +124,24 @@ pub(crate) fn translate(
     for membership in reported.filter(|it| it.servers.iter().any(is_old)) {
         has_old_names = true;
         for (id, server) in &mut membership.servers {
-            server.address = settings.address(cluster, *id);
+            server.address = settings.address(spec, *id);
         }
     }
     has_old_names
 }
 
 /// The servers of a record, under the members' own names.
-pub(crate) fn listed(cluster: &Cluster, settings: &Settings, record: &Record) -> Membership {
+pub(crate) fn listed(spec: &ValidSpec, settings: &Settings, record: &Record) -> Membership {
     let (role, mut listed) = (Role::Voter, Membership::default());
     for id in record.ids() {
-        let address = settings.address(cluster, id);
+        let address = settings.address(spec, id);
         listed.servers.insert(id, Server { role, address });
     }
     listed
 }
 
 /// The pod with a seat's name. Without a StatefulSet there is nothing to seal.
-pub(crate) fn occupant(pod: &Pod, has_set: bool, seen: &Seen) -> Occupant {
+pub(crate) fn occupant(pod: &Pod, has_set: bool, seen: &ObjectsView) -> Occupant {
     match by_name(&seen.pods, &objects::cleaner_name(pod)) {
         _ if !objects::is_placeholder(pod) => Occupant::Server,
         _ if !has_set => Occupant::Sealed(Task::Succeeded),

@@ -187,50 +187,6 @@ fn every_member_can_prove_every_address() {
 }
 
 #[test]
-fn a_server_that_stops_at_once_is_out_of_all_services_before_and_dns_has_had_its_time() {
-    play(async || {
-        let mut sim = running(json!({"image": "node:0.2.0"})).await;
-        sim.edit(|spec| spec["image"] = json!("node:2"));
-        let now = |sim: &Sim| sim.world.lock().store.now.as_second();
-        let mut ended = Vec::new();
-        for _ in 0..3 {
-            sim.until("all three are in", |sim| {
-                sim.behind("demo-client").len() == 3
-            })
-            .await?;
-            sim.until("one is out", |sim| sim.behind("demo-client").len() < 3)
-                .await?;
-            let (since, others) = (now(&sim), sim.behind("demo-client"));
-            let mut pods = (1..=3).map(|id| format!("demo-{id}"));
-            let pod = pods.find(|it| !others.contains(it)).unwrap();
-            assert_eq!((others.len(), sim.behind(&pod).len()), (2, 0));
-            assert!(!sim.is_ending(&pod));
-            sim.until("it ends", |sim| sim.is_ending(&pod)).await?;
-            assert!(now(&sim) - since >= 4);
-            ended.push(now(&sim));
-        }
-        assert!(ended.windows(2).all(|it| it[1] - it[0] > 35), "{ended:?}");
-        sim.converge().await
-    });
-}
-
-#[test]
-fn a_member_that_is_not_to_stop_after_all_returns_to_the_services() {
-    play(async || {
-        let mut sim = running(json!({"image": "node:0.2.0"})).await;
-        let pods = sim.each("pods", "/metadata/uid");
-        sim.edit(|spec| spec["image"] = json!("node:2"));
-        sim.until("one is out", |sim| sim.behind("demo-client").len() == 2)
-            .await?;
-        sim.edit(|spec| spec["updatePolicy"]["pause"] = json!(true));
-        sim.until("it is back", |sim| sim.behind("demo-client").len() == 3)
-            .await?;
-        assert_eq!(sim.each("pods", "/metadata/uid"), pods);
-        Ok(())
-    });
-}
-
-#[test]
 fn a_silent_member_gets_no_clients_unless_all_are_silent() {
     play(async || {
         let mut sim = running(spec(3, 0)).await;

@@ -44,7 +44,7 @@ fn only_an_edit_that_needs_other_volumes_moves_anything() {
     play(async || {
         let mut sim = running(spec(1, 0)).await;
         let before = sim.each(CLAIMS, "/metadata/uid");
-        // As 0.3.0 has left it.
+        // As format 4 stores it.
         sim.world.lock().store.edit(&World::claim_key(1), |it| {
             it["metadata"]["annotations"]
                 .as_object_mut()

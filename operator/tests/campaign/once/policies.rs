@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use operator::kubernetes::context::Memory;
+use operator::kubernetes::context::ReconcileCache;
 use operator::kubernetes::pass::pause;
 use operator::membership::ServerId;
 use serde_json::{Value, json};
@@ -92,7 +92,7 @@ fn the_error_of_another_object_does_not_slow_down_a_repair() {
         let outcome = sim.last.take().unwrap();
         assert!(outcome.shared.is_some());
         assert_eq!(
-            pause(&Ok(outcome), &Memory::default()),
+            pause(&Ok(outcome), &ReconcileCache::default()),
             Duration::from_millis(200)
         );
         Ok(())

@@ -56,6 +56,21 @@ fn the_status_keeps_what_a_newer_operator_wrote() {
 }
 
 #[test]
+fn an_ensemble_with_a_member_below_the_floor_is_left_alone() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        let pods = sim.each("pods", "/metadata/uid");
+        let old = |pod: &mut Value| pod["spec"]["containers"][0]["image"] = json!("node:0.5.0");
+        sim.world.lock().store.edit(&World::pod_key(2), old);
+        observers(&mut sim.world.lock(), 1);
+        sim.until_said("upgrade to 0.6.0 first").await?;
+        sim.steps(30).await?;
+        assert_eq!(sim.each("pods", "/metadata/uid"), pods);
+        Ok(())
+    });
+}
+
+#[test]
 fn a_new_release_updates_one_ensemble_after_the_other() {
     play(async || {
         let mut fleet = Fleet::upgraded_to("node:2").await?;
@@ -162,12 +177,9 @@ impl Fleet {
             let sim = &mut self.sims[at];
             sim.step().await?;
             let (last, now) = (sim.last.as_ref().unwrap(), sim.world.lock().store.now);
-            let cluster = last.cluster.as_ref().unwrap();
-            let (board, name) = (
-                &self.monitor.board,
-                Name::new(&cluster.namespace, &cluster.name),
-            );
-            board.show(&name, cluster, &last.status, last.figures, now);
+            let spec = last.spec.as_ref().unwrap();
+            let (board, name) = (&self.monitor.board, Name::new(&spec.namespace, &spec.name));
+            board.show(&name, spec, &last.status, last.figures, now);
             let [first, second] = self.sims.each_mut().map(|sim| &mut sim.operator.context);
             std::mem::swap(&mut first.turns, &mut second.turns);
         }

@@ -1,12 +1,12 @@
 //! A rollout that has stopped spreads no further.
 
 use operator::membership::ServerId;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{play, running};
 use crate::campaign::process::Watch;
 use crate::campaign::scenarios::{delete_pod, spec};
-use crate::campaign::sim::{Sim, ensemble_key};
+use crate::campaign::sim::Sim;
 
 const IMAGE: &str = "/spec/containers/0/image";
 
@@ -71,24 +71,6 @@ fn so_do_all_pods_if_they_go_together_and_after_a_second_mistake() {
         (1..=3).for_each(|id| delete_pod(&mut sim.world.lock(), id));
         sim.steps(30).await?;
         assert!(sim.world.lock().leader().is_some());
-        assert_eq!(sim.pods_with("node:1"), 2);
-        Ok(())
-    });
-}
-
-#[test]
-fn a_bad_release_spreads_no_further_though_the_last_one_kept_no_record() {
-    play(async || {
-        let mut sim = running(spec(3, 0)).await;
-        let forget = |it: &mut Value| {
-            let status = it["status"].as_object_mut().unwrap();
-            status.remove("workingTemplate").unwrap();
-        };
-        sim.world.lock().store.edit(&ensemble_key(), forget);
-        sim.world.lock().settings.node_image = "node:missing".into();
-        sim.restart(Watch::Fresh);
-        sim.until_said("cannot be pulled").await?;
-        sim.renew_serving_pods().await?;
         assert_eq!(sim.pods_with("node:1"), 2);
         Ok(())
     });

@@ -69,9 +69,9 @@ fn the_leader_of_the_named_epoch_hands_over_once_and_nobody_restarts() {
 }
 
 #[test]
-fn a_leader_of_an_earlier_release_is_restarted_once_but_takes_no_successor() {
+fn apaches_leader_is_restarted_once_but_takes_no_successor() {
     play(async || {
-        let mut sim = running(json!({"image": "node:0.2.0"})).await;
+        let mut sim = running(json!({"image": "node:apache"})).await;
         let before = sim.status();
         ask_for(&sim, None);
         sim.converge().await?;

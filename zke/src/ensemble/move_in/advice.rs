@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use kube::core::{Selector, SelectorExt};
 use operator_model::crd::take_over::is_client_port;
 use operator_model::crd::{API_VERSION, GROUP, KIND};
-use operator_model::observed::seats::{first_inspection, replicas};
+use operator_model::observed::take_over::{first_inspection, replicas};
 use operator_model::plan::take_over::check::OldServers;
 use operator_model::wanted::validate::{bytes, validate_all};
 use serde_json::{Value, json};

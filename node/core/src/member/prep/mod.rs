@@ -17,14 +17,14 @@ mod quota;
 pub(crate) mod reconfig;
 mod restore;
 mod restorer;
-mod room;
 pub(crate) mod set;
+mod tree_memory;
 
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
-use self::room::{Demand, NO_ROOM, Room};
+use self::tree_memory::{Demand, NO_ROOM, Room};
 use crate::hash::Seed;
 use crate::jute::{DecodeError, Reader};
 use crate::limits::{self, Limit};

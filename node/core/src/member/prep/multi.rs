@@ -1,6 +1,6 @@
 //! `multi`: all or nothing.
 
-use super::room::NO_ROOM;
+use super::tree_memory::NO_ROOM;
 use super::{Check, click_house, error};
 use crate::proto::client::Request;
 use crate::proto::code::ErrorCode;

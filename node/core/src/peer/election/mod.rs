@@ -14,9 +14,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::peer::core::history_state::HistoryNews;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::Effect;
-use crate::peer::local::history_state::HistoryNews;
-use crate::peer::local::{Context, Local};
 use crate::proto::election::{Notification, PeerState};
 use crate::zxid::{ServerId, Time};
 
@@ -87,19 +87,19 @@ impl Election {
         cx: &mut Context<'_>,
         abstain_until: Option<Time>,
     ) -> (Self, Option<Elected>) {
-        cx.local.elections.round += 1;
+        cx.core.elections.round += 1;
         let mut election = Self {
-            round: cx.local.elections.round,
+            round: cx.core.elections.round,
             own: Vote::NONE,
             proposal: Vote::NONE,
             received: BTreeMap::new(),
             settled: BTreeMap::new(),
-            resend_at: cx.now.after(cx.local.timing.resend_min_ms),
-            resend_ms: cx.local.timing.resend_min_ms,
+            resend_at: cx.now.after(cx.core.timing.resend_min_ms),
+            resend_ms: cx.core.timing.resend_min_ms,
             decide_at: None,
             abstain_until,
-            successor: cx.local.elections.successor.take(),
-            connected_by: cx.now.after(cx.local.timing.connect_ms),
+            successor: cx.core.elections.successor.take(),
+            connected_by: cx.now.after(cx.core.timing.connect_ms),
             is_cut_off: false,
             withdrawn: BTreeSet::new(),
             quiet_since: cx.now,
@@ -107,37 +107,37 @@ impl Election {
             changes_of_mind: 0,
             answered: BTreeMap::new(),
         };
-        cx.local.begin_if_all_are_empty(cx.effects);
-        cx.local.explain_not_voting(cx.effects);
-        election.own = election.own_vote(cx.local);
+        cx.core.begin_if_all_are_empty(cx.effects);
+        cx.core.explain_not_voting(cx.effects);
+        election.own = election.own_vote(cx.core);
         election.proposal = election.own;
         election.send_vote_to_all(cx);
-        let elected = election.decide(cx.now, cx.local);
+        let elected = election.decide(cx.now, cx.core);
         (election, elected)
     }
 
-    fn own_vote(&self, local: &Local) -> Vote {
-        if local.is_barred() {
-            return local.vote_while_barred();
+    fn own_vote(&self, core: &PeerCore) -> Vote {
+        if core.is_barred() {
+            return core.vote_while_barred();
         }
-        if local.only_observes() {
+        if core.only_observes() {
             return Vote::NONE;
         }
         let abstains = self.abstain_until.is_some() || self.successor.is_some();
-        let stands = local.may_stand() && !abstains && !self.is_cut_off;
+        let stands = core.may_stand() && !abstains && !self.is_cut_off;
         Vote {
-            peer_epoch: local.epochs.current,
-            zxid: local.history.last(),
-            leader: if stands { local.my_id } else { Vote::NOBODY },
+            peer_epoch: core.epochs.current,
+            zxid: core.history.last(),
+            leader: if stands { core.my_id } else { Vote::NOBODY },
         }
     }
 
-    pub(crate) fn next_deadline(&self, now: Time, local: &Local) -> Time {
+    pub(crate) fn next_deadline(&self, now: Time, core: &PeerCore) -> Time {
         [
             self.decide_at,
             self.abstain_until,
             self.successor.map(|(_, until)| until),
-            self.bans_change_at(now, local),
+            self.bans_change_at(now, core),
         ]
         .into_iter()
         .flatten()
@@ -146,10 +146,10 @@ impl Election {
 
     /// This process was suspended. Restarts the waiting times, so that messages which arrived
     /// meanwhile are read before anything is decided.
-    pub(crate) fn extend_deadlines(&mut self, now: Time, local: &Local) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, core: &PeerCore) {
         self.quiet_since = now;
         if let Some(at) = &mut self.decide_at {
-            *at = now.after(local.timing.finalize_wait_ms);
+            *at = now.after(core.timing.finalize_wait_ms);
         }
     }
 
@@ -164,23 +164,20 @@ impl Election {
         if self.abstain_until.is_some_and(|at| at <= cx.now) {
             self.abstain_until = None;
         }
-        self.update_bans(cx.now, cx.local);
+        self.update_bans(cx.now, cx.core);
         self.reconsider(cx);
         if self.resend_at <= cx.now {
             self.send_vote_to_all(cx);
             // Servers that have a leader say nothing unless they are asked.
-            let longest = if cx.local.only_observes() || !self.settled.is_empty() {
-                cx.local
-                    .timing
-                    .ask_max_ms
-                    .min(cx.local.timing.resend_max_ms)
+            let longest = if cx.core.only_observes() || !self.settled.is_empty() {
+                cx.core.timing.ask_max_ms.min(cx.core.timing.resend_max_ms)
             } else {
-                cx.local.timing.resend_max_ms
+                cx.core.timing.resend_max_ms
             };
             self.resend_ms = (self.resend_ms * 2).min(longest);
             self.resend_at = cx.now.after(self.resend_ms);
         }
-        self.decide(cx.now, cx.local)
+        self.decide(cx.now, cx.core)
     }
 
     /// Handles a connection that came up or broke.
@@ -192,13 +189,13 @@ impl Election {
     ) -> Option<Elected> {
         if up {
             self.quiet_since = cx.now;
-            self.start_over(cx.now, cx.local);
+            self.start_over(cx.now, cx.core);
         }
         let voted = self.reconsider(cx);
-        if up && cx.local.configs.is_voter(peer) && !voted {
+        if up && cx.core.configs.is_voter(peer) && !voted {
             self.send_vote(cx, peer);
         }
-        self.decide(cx.now, cx.local)
+        self.decide(cx.now, cx.core)
     }
 
     /// Handles a voter's message. `is_first` is true for the first one on a connection, which may
@@ -219,17 +216,17 @@ impl Election {
             state: n.state,
             versioned: n.version > 0,
         };
-        let word = cx.local.note_history(from, n, is_first);
+        let word = cx.core.note_history(from, n, is_first);
         match n.state {
-            PeerState::Looking if cx.local.is_barred() => self.hear_while_barred(cx, from, word),
+            PeerState::Looking if cx.core.is_barred() => self.hear_while_barred(cx, from, word),
             PeerState::Looking => self.hear_looking(cx, from, heard),
             PeerState::Observing => None,
-            PeerState::Following | PeerState::Leading if !cx.local.configs.is_voter(n.leader) => {
+            PeerState::Following | PeerState::Leading if !cx.core.configs.is_voter(n.leader) => {
                 None
             }
-            PeerState::Leading if cx.local.is_ahead_of(n) => {
-                if cx.local.is_whole() && cx.local.is_overruled_by(cx.now, n, cx.effects) {
-                    self.own = self.own_vote(cx.local);
+            PeerState::Leading if cx.core.is_ahead_of(n) => {
+                if cx.core.is_whole() && cx.core.is_overruled_by(cx.now, n, cx.effects) {
+                    self.own = self.own_vote(cx.core);
                     self.proposal = self.own;
                     // Nobody is elected by a vote for nobody.
                     self.decide_at = None;
@@ -237,13 +234,13 @@ impl Election {
                 }
                 None
             }
-            PeerState::Leading if cx.local.outlives_source(n) => {
-                cx.local
+            PeerState::Leading if cx.core.outlives_source(n) => {
+                cx.core
                     .explain_older_source(n.leader, n.peer_epoch, cx.effects);
                 None
             }
             // The next resend asks it again.
-            PeerState::Leading if cx.local.has_just_refused(cx.now, from) => None,
+            PeerState::Leading if cx.core.has_just_refused(cx.now, from) => None,
             PeerState::Following | PeerState::Leading => self.hear_settled(cx, from, heard),
         }
     }
@@ -266,16 +263,16 @@ impl Election {
             }
             HistoryNews::NothingNew => return None,
         }
-        cx.local.begin_if_all_are_empty(cx.effects);
-        if !cx.local.is_whole() {
-            cx.local.explain_not_voting(cx.effects);
+        cx.core.begin_if_all_are_empty(cx.effects);
+        if !cx.core.is_whole() {
+            cx.core.explain_not_voting(cx.effects);
             return None;
         }
-        self.own = self.own_vote(cx.local);
+        self.own = self.own_vote(cx.core);
         self.proposal = self.own;
         self.quiet_since = cx.now;
         self.send_vote_to_all(cx);
-        self.decide(cx.now, cx.local)
+        self.decide(cx.now, cx.core)
     }
 
     fn hear_looking(
@@ -285,11 +282,11 @@ impl Election {
         heard: Heard,
     ) -> Option<Elected> {
         // A server that does not stand for election has no candidate, but it must hear of ours.
-        let candidate = cx.local.configs.is_voter(heard.vote.leader) && heard.vote.zxid.0 != -1;
+        let candidate = cx.core.configs.is_voter(heard.vote.leader) && heard.vote.zxid.0 != -1;
         if heard.round < self.round {
             // A voter answers every server without a vote, so if we answered too, that would never
             // end.
-            if !cx.local.only_observes() || mutant!(VotesForEver) {
+            if !cx.core.only_observes() || mutant!(VotesForEver) {
                 self.send_vote(cx, from);
             }
             return None;
@@ -301,7 +298,7 @@ impl Election {
         let is_later = heard.round > self.round;
         if is_later {
             self.round = heard.round;
-            cx.local.elections.round = heard.round;
+            cx.core.elections.round = heard.round;
             self.received.clear();
             self.given_up.clear();
             self.withdrawn.clear();
@@ -324,24 +321,24 @@ impl Election {
         {
             self.send_vote(cx, from);
         }
-        self.decide(cx.now, cx.local)
+        self.decide(cx.now, cx.core)
     }
 
     /// Switches to the best vote that this server may give, and sends it to all. Returns true if
     /// the vote changed.
     fn reconsider(&mut self, cx: &mut Context<'_>) -> bool {
         self.successor
-            .take_if(|(id, until)| *until <= cx.now || !cx.local.reaches(*id));
-        if cx.local.is_barred() {
+            .take_if(|(id, until)| *until <= cx.now || !cx.core.reaches(*id));
+        if cx.core.is_barred() {
             return false;
         }
-        let may_vote = |id| cx.local.reaches(id) && !cx.local.has_lost_its_vote(id);
-        self.is_cut_off = self.connected_by <= cx.now && !cx.local.configs.is_quorum(may_vote);
-        self.own = self.own_vote(cx.local);
-        self.unban_winners(cx.local);
-        let mut best = self.best(cx.now, cx.local);
+        let may_vote = |id| cx.core.reaches(id) && !cx.core.has_lost_its_vote(id);
+        self.is_cut_off = self.connected_by <= cx.now && !cx.core.configs.is_quorum(may_vote);
+        self.own = self.own_vote(cx.core);
+        self.unban_winners(cx.core);
+        let mut best = self.best(cx.now, cx.core);
         // Keep our vote even if the server we heard it from has changed its own.
-        if self.may_elect(cx.now, cx.local, self.proposal) {
+        if self.may_elect(cx.now, cx.core, self.proposal) {
             best = best.max(self.proposal);
         }
         if best == self.proposal {
@@ -354,11 +351,11 @@ impl Election {
         true
     }
 
-    fn best(&self, now: Time, local: &Local) -> Vote {
+    fn best(&self, now: Time, core: &PeerCore) -> Vote {
         let heard = self.others().map(|(_, vote)| vote);
         heard
             .chain([self.own])
-            .filter(|vote| self.may_elect(now, local, *vote))
+            .filter(|vote| self.may_elect(now, core, *vote))
             .max()
             .unwrap_or(self.own)
     }
@@ -370,36 +367,35 @@ impl Election {
     }
 
     /// True if this server may give this vote. No other function judges candidates.
-    fn may_elect(&self, now: Time, local: &Local, vote: Vote) -> bool {
+    fn may_elect(&self, now: Time, core: &PeerCore, vote: Vote) -> bool {
         let id = vote.leader;
         if self.given_up.contains_key(&id)
-            || local.avoids(now, id)
-            || self.has_withdrawn(local, id)
-            || self.is_stranger_to(local, vote)
+            || core.avoids(now, id)
+            || self.has_withdrawn(core, id)
+            || self.is_stranger_to(core, vote)
         {
             return false;
         }
         vote == self.own
-            || local.configs.last_seen().may_lead(id)
+            || core.configs.last_seen().may_lead(id)
                 && (vote.peer_epoch, vote.zxid) >= (self.own.peer_epoch, self.own.zxid)
-                && local.reaches(id)
+                && core.reaches(id)
     }
 
-    /// See [`Local::is_stranger_to`]. No server votes for a shorter history than its own.
-    fn is_stranger_to(&self, local: &Local, vote: Vote) -> bool {
+    /// See [`PeerCore::is_stranger_to`]. No server votes for a shorter history than its own.
+    fn is_stranger_to(&self, core: &PeerCore, vote: Vote) -> bool {
         let history = |vote: Vote| (vote.peer_epoch, vote.zxid);
         let has_no_more = |heard: &Heard| history(heard.vote) <= history(vote);
-        local.is_stranger_to(vote, |id| {
+        core.is_stranger_to(vote, |id| {
             id == vote.leader || self.received.get(&id).is_some_and(has_no_more)
         })
     }
 
     /// True if the reachable servers with this vote and this server form a quorum.
-    fn has_quorum(&self, local: &Local, vote: Vote) -> bool {
+    fn has_quorum(&self, core: &PeerCore, vote: Vote) -> bool {
         let votes = |id: ServerId| self.received.get(&id).is_some_and(|v| v.vote == vote);
-        local
-            .configs
-            .is_quorum(|id| id == local.my_id || (votes(id) && local.reaches(id)))
+        core.configs
+            .is_quorum(|id| id == core.my_id || (votes(id) && core.reaches(id)))
     }
 
     /// Handles the vote of a server that has a leader. Joins that leader if a quorum follows it and
@@ -410,15 +406,15 @@ impl Election {
         from: ServerId,
         heard: Heard,
     ) -> Option<Elected> {
-        let (now, local) = (cx.now, &mut *cx.local);
+        let (now, core) = (cx.now, &mut *cx.core);
         if heard.round == self.round {
             self.received.insert(from, heard);
             let mut votes = self.received.clone();
-            votes.insert(local.my_id, self.own_heard());
+            votes.insert(core.my_id, self.own_heard());
             let agrees = |id: ServerId| votes.get(&id).is_some_and(|v| agree_in_round(v, &heard));
             let has_won =
-                self.suffices(local, &heard, agrees) || self.has_backed(now, local, heard.vote);
-            if has_won && self.leader_confirms(local, &votes, &heard) {
+                self.suffices(core, &heard, agrees) || self.has_backed(now, core, heard.vote);
+            if has_won && self.leader_confirms(core, &votes, &heard) {
                 return Some(Elected {
                     vote: heard.vote,
                     round: heard.round,
@@ -431,11 +427,10 @@ impl Election {
                 .get(&id)
                 .is_some_and(|v| agree_settled(v, &heard))
         };
-        if self.suffices(local, &heard, agrees)
-            && self.leader_confirms(local, &self.settled, &heard)
+        if self.suffices(core, &heard, agrees) && self.leader_confirms(core, &self.settled, &heard)
         {
             self.round = heard.round;
-            local.elections.round = heard.round;
+            core.elections.round = heard.round;
             return Some(Elected {
                 vote: heard.vote,
                 round: heard.round,
@@ -450,36 +445,36 @@ impl Election {
     ///
     /// A vote counts here only after a while. Until then, this server may still hear of a leader
     /// that is established.
-    fn has_backed(&self, now: Time, local: &Local, vote: Vote) -> bool {
-        let is_quiet = self.quiet_since.after(local.timing.give_up_ms) <= now;
+    fn has_backed(&self, now: Time, core: &PeerCore, vote: Vote) -> bool {
+        let is_quiet = self.quiet_since.after(core.timing.give_up_ms) <= now;
         let had_vote =
             vote == self.proposal && is_quiet || self.given_up.contains_key(&vote.leader);
-        had_vote && vote.leader != local.my_id && !local.only_observes()
+        had_vote && vote.leader != core.my_id && !core.only_observes()
     }
 
     /// True if enough servers agree to join their leader. This one counts, because the leader may
     /// lack only its vote.
-    fn suffices(&self, local: &Local, heard: &Heard, agrees: impl Fn(ServerId) -> bool) -> bool {
-        if heard.vote.leader == local.my_id {
-            local.configs.is_quorum(agrees)
+    fn suffices(&self, core: &PeerCore, heard: &Heard, agrees: impl Fn(ServerId) -> bool) -> bool {
+        if heard.vote.leader == core.my_id {
+            core.configs.is_quorum(agrees)
         } else {
-            let counts = local.is_whole() && !self.is_stranger_to(local, heard.vote);
-            let votes = |id| id == local.my_id && counts || agrees(id);
-            local.configs.has_followers(votes)
+            let counts = core.is_whole() && !self.is_stranger_to(core, heard.vote);
+            let votes = |id| id == core.my_id && counts || agrees(id);
+            core.configs.has_followers(votes)
         }
     }
 
     fn leader_confirms(
         &self,
-        local: &Local,
+        core: &PeerCore,
         votes: &BTreeMap<ServerId, Heard>,
         heard: &Heard,
     ) -> bool {
         let leader = heard.vote.leader;
-        if leader == local.my_id {
-            return heard.round == self.round && local.may_stand() && self.abstain_until.is_none();
+        if leader == core.my_id {
+            return heard.round == self.round && core.may_stand() && self.abstain_until.is_none();
         }
-        local.reaches(leader)
+        core.reaches(leader)
             && votes
                 .get(&leader)
                 .is_some_and(|v| v.state == PeerState::Leading)
@@ -503,25 +498,25 @@ impl Election {
 
     /// Ends the election if a quorum has the same vote as this server: at once if every reachable
     /// voter has it, otherwise after a wait.
-    fn decide(&mut self, now: Time, local: &Local) -> Option<Elected> {
+    fn decide(&mut self, now: Time, core: &PeerCore) -> Option<Elected> {
         // Do not count unreachable servers: they cannot join this server under the same leader.
         let agrees = |id: ServerId| {
             let votes = |v: &Heard| {
                 v.vote == self.proposal && (v.state != PeerState::Looking || v.round == self.round)
             };
-            id == local.my_id || (self.received.get(&id).is_some_and(votes) && local.reaches(id))
+            id == core.my_id || (self.received.get(&id).is_some_and(votes) && core.reaches(id))
         };
-        if local.is_barred()
+        if core.is_barred()
             || self.proposal.leader == Vote::NOBODY
-            || !local.configs.is_quorum(agrees)
+            || !core.configs.is_quorum(agrees)
         {
             self.decide_at = None;
             return None;
         }
         // Wait neither for unreachable servers nor for a leader that was just lost.
         let is_out =
-            |id: &ServerId| local.elections.links.get(id) == Some(&false) || local.avoids(now, *id);
-        if local
+            |id: &ServerId| core.elections.links.get(id) == Some(&false) || core.avoids(now, *id);
+        if core
             .configs
             .voters()
             .into_iter()
@@ -530,7 +525,7 @@ impl Election {
             return Some(self.elected());
         }
         self.decide_at
-            .get_or_insert(now.after(local.timing.finalize_wait_ms));
+            .get_or_insert(now.after(core.timing.finalize_wait_ms));
         None
     }
 
@@ -540,7 +535,7 @@ impl Election {
     pub(crate) fn answer(&mut self, cx: &mut Context<'_>, to: ServerId) {
         self.answered.retain(|_, (until, ..)| cx.now < *until);
         let reply = (self.proposal, self.round);
-        let again = cx.now.after(cx.local.timing.resend_min_ms / 2);
+        let again = cx.now.after(cx.core.timing.resend_min_ms / 2);
         let last = self.answered.get(&to);
         let knows =
             last.is_some_and(|(until, vote, round)| cx.now < *until && (*vote, *round) == reply);
@@ -552,9 +547,9 @@ impl Election {
 
     /// Sends this server's vote to one server.
     pub(crate) fn send_vote(&self, cx: &mut Context<'_>, to: ServerId) {
-        if to != cx.local.my_id {
+        if to != cx.core.my_id {
             let notification =
-                cx.local
+                cx.core
                     .notification(to, PeerState::Looking, self.round, self.proposal);
             cx.effects.push(Effect::Notify { to, notification });
         }
@@ -563,13 +558,13 @@ impl Election {
     /// Asks a server for its vote. Round 0 makes it answer, whatever it knows already.
     fn request_vote(&self, cx: &mut Context<'_>, to: ServerId) {
         let notification = cx
-            .local
+            .core
             .notification(to, PeerState::Looking, 0, self.proposal);
         cx.effects.push(Effect::Notify { to, notification });
     }
 
     fn send_vote_to_all(&self, cx: &mut Context<'_>) {
-        for id in cx.local.configs.voters() {
+        for id in cx.core.configs.voters() {
             self.send_vote(cx, id);
         }
     }

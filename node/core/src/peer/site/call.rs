@@ -1,8 +1,8 @@
 //! A site's calls to its home, in place of an election. It counts as looking until a call is
 //! answered, so that read-only clients stay for as long as the link is down.
 
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, HOME, LinkId};
-use crate::peer::local::{Context, Local};
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::zxid::{Epoch, Time, Zxid};
 
@@ -16,16 +16,16 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    pub(crate) fn new(now: Time, local: &Local) -> Self {
+    pub(crate) fn new(now: Time, core: &PeerCore) -> Self {
         // The first call after a loss is made at once, because clients wait only two seconds.
-        let pause_ms = match local.elections.setbacks {
+        let pause_ms = match core.elections.setbacks {
             0 => 0,
             // Each call may reach another voter, so the pauses stay short.
-            more => (local.timing)
-                .doubled(local.timing.dial_pause_ms, more - 1)
-                .min(local.timing.ask_max_ms),
+            more => (core.timing)
+                .doubled(core.timing.dial_pause_ms, more - 1)
+                .min(core.timing.ask_max_ms),
         };
-        let refused_until = local.elections.refused.map_or(now, |(_, until)| until);
+        let refused_until = core.elections.refused.map_or(now, |(_, until)| until);
         Self {
             link: None,
             has_greeted: false,
@@ -46,7 +46,7 @@ impl Call {
         }
         self.link = Some(new_link);
         // One share for the connection with its handshake, and one for the answer.
-        self.due = cx.now.after(2 * cx.local.timing.connect_ms);
+        self.due = cx.now.after(2 * cx.core.timing.connect_ms);
         cx.effects.push(Effect::Dial {
             leader: HOME,
             link: new_link,
@@ -64,7 +64,7 @@ impl Call {
         // server could not say why.
         let greeting = Packet::ObserverInfo {
             accepted_epoch: Epoch(0),
-            info: LearnerInfo::offer(cx.local.my_id, Zxid::ZERO),
+            info: LearnerInfo::offer(cx.core.my_id, Zxid::ZERO),
         };
         cx.effects.send(link, greeting);
     }
@@ -84,9 +84,9 @@ impl Call {
     ) -> bool {
         match packet {
             Packet::LeaderInfo { epoch, .. } if self.link == Some(link) => {
-                let is_older = *epoch < cx.local.epochs.current;
+                let is_older = *epoch < cx.core.epochs.current;
                 if is_older {
-                    cx.local.explain_older_source(HOME, *epoch, cx.effects);
+                    cx.core.explain_older_source(HOME, *epoch, cx.effects);
                     self.give_up(cx);
                 }
                 !is_older
@@ -101,7 +101,7 @@ impl Call {
 
     fn give_up(&mut self, cx: &mut Context<'_>) {
         self.close(cx);
-        cx.local.elections.setbacks = cx.local.elections.setbacks.saturating_add(1);
-        *self = Self::new(cx.now, cx.local);
+        cx.core.elections.setbacks = cx.core.elections.setbacks.saturating_add(1);
+        *self = Self::new(cx.now, cx.core);
     }
 }

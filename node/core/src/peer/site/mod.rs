@@ -3,7 +3,7 @@
 //! as it serves any observer.
 //!
 //! ```text
-//!   site ──call──► one address ──► any voter that serves ──screen──► its relay, or its learners
+//!   site ──call──► one address ──► any voter that serves ──screen──► its master, or its learners
 //! ```
 //!
 //! `call` is the site's side. `screen` is home's, and relies on nothing that the site says.

@@ -3,8 +3,8 @@
 
 use super::may_request;
 use crate::peer::cause::DropCause;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, Input, LinkId};
-use crate::peer::local::{Context, Local};
 use crate::proto::quorum::{Packet, Route};
 
 /// The input as the role is to get it, if at all.
@@ -28,7 +28,7 @@ fn of_site(cx: &mut Context<'_>, link: LinkId, packet: Packet) -> Option<Input> 
     if matches!(packet, Packet::Health(_)) {
         return None;
     }
-    if !oversteps(cx.local, &packet) {
+    if !oversteps(cx.core, &packet) {
         return Some(Input::Packet { link, packet });
     }
     let learner = match packet {
@@ -41,11 +41,11 @@ fn of_site(cx: &mut Context<'_>, link: LinkId, packet: Packet) -> Option<Input> 
     Some(Input::LinkDown(link))
 }
 
-fn oversteps(local: &Local, packet: &Packet) -> bool {
+fn oversteps(core: &PeerCore, packet: &Packet) -> bool {
     match packet {
         Packet::FollowerInfo { .. } => true,
         // Otherwise it would take the place of that member's connection.
-        Packet::ObserverInfo { info, .. } => [local.configs.committed(), local.configs.last_seen()]
+        Packet::ObserverInfo { info, .. } => [core.configs.committed(), core.configs.last_seen()]
             .iter()
             .any(|it| it.member(info.id).is_some()),
         Packet::Request(request) => !may_request(request),

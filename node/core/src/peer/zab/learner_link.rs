@@ -5,13 +5,12 @@ use std::collections::VecDeque;
 use super::lease;
 use zoo::server_list::Role;
 
-use crate::earlier;
 use crate::peer::cause::DropCause;
+use crate::peer::core::PeerCore;
 use crate::peer::effect::Answer;
-use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
-use crate::proto::feature_level::{Extension, FeatureLevel};
-use crate::proto::quorum::{LeaderInfo, LearnerInfo, Packet};
+use crate::proto::feature_level::FeatureLevel;
+use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
 use crate::quorum::configs::Configs;
@@ -60,8 +59,6 @@ pub(crate) struct LearnerLink {
     /// Its revalidations whose answers must go out in order, each with the answer if that waits for
     /// an earlier one.
     revalidations: VecDeque<(SessionId, Option<bool>)>,
-    /// The answer to its first packet.
-    pub(crate) answer: LeaderInfo,
     pub(crate) state: LearnerState,
     /// When it counts as gone unless it is heard first.
     pub(crate) silent_at: Time,
@@ -103,10 +100,9 @@ impl LearnerLink {
             observer,
             has_own_list: observer && info.config_version == Zxid::ZERO,
             is_demoted: false,
-            feature_level: earlier::feature_level(info),
-            keeps_log: !earlier::feature_level(info).has(Extension::SnapshotReplacesLog),
+            feature_level: info.feature_level(),
+            keeps_log: !info.feature_level().is_extended(),
             revalidations: VecDeque::new(),
-            answer: earlier::answer(info),
             state,
             silent_at,
             last_txn: None,
@@ -129,7 +125,7 @@ impl LearnerLink {
         self.state = LearnerState::Active;
         self.silent_at = now.after(timing.sync_ms());
         self.silence = Silence::new(now);
-        if self.feature_level.has(Extension::EarlyPings) {
+        if self.feature_level.is_extended() {
             // It has answered pings from the beginning.
             self.silence.expect(now, timing.beat_ms());
             self.until_first_report = self.pings.len() + 1;
@@ -180,16 +176,15 @@ impl LearnerLink {
         let start = followed_at.after(2 * timing.beat_ms()).min(own).min(now);
         let grant = lease::grant(self.pings.len(), self.answered_at, start);
         self.pings.push_back((round, now));
-        let has_lease =
-            self.feature_level.has(Extension::Leases) && self.state == LearnerState::Active;
+        let has_lease = self.feature_level.is_extended() && self.state == LearnerState::Active;
         let sessions = has_lease.then(|| vec![grant]);
         Packet::Ping { zxid, sessions }
     }
 
     /// Notes its question about a session. One answer out of order would block all later ones in
     /// Apache's observer master.
-    pub(crate) fn note_revalidation(&mut self, session: SessionId, local: &Local) {
-        if local.options.has_relays && !self.feature_level.has(Extension::ConfirmedAnswers) {
+    pub(crate) fn note_revalidation(&mut self, session: SessionId, core: &PeerCore) {
+        if core.options.has_master_port && !self.feature_level.is_extended() {
             self.revalidations.push_back((session, None));
         }
     }
@@ -225,16 +220,15 @@ impl LearnerLink {
     /// True if the leader pings it. Apache's learners expect that only once they serve.
     pub(crate) fn expects_pings(&self) -> bool {
         let has_leader_info = !matches!(self.state, LearnerState::AwaitingEpoch { .. });
-        self.state == LearnerState::Active
-            || self.feature_level.has(Extension::EarlyPings) && has_leader_info
+        self.state == LearnerState::Active || self.feature_level.is_extended() && has_leader_info
     }
 
     /// How long it may be silent.
-    pub(crate) fn limit_ms(&self, local: &Local) -> u64 {
+    pub(crate) fn limit_ms(&self, core: &PeerCore) -> u64 {
         if self.state == LearnerState::Active {
-            local.timing.sync_ms()
+            core.timing.sync_ms()
         } else {
-            local.timing.init_ms()
+            core.timing.init_ms()
         }
     }
 
@@ -255,9 +249,9 @@ impl LearnerLink {
     }
 
     /// This process was suspended for `ms`.
-    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, local: &Local) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, core: &PeerCore) {
         self.silent_at = self.silent_at.after(ms);
-        self.silence.extend_deadlines(now, ms, &local.timing);
+        self.silence.extend_deadlines(now, ms, &core.timing);
         for (_, at) in self.unacked.iter_mut().flatten() {
             *at = at.after(ms);
         }
@@ -265,14 +259,13 @@ impl LearnerLink {
 
     /// True if it does not answer pings though it has little to do before this leader serves. Then
     /// the leader may need others, or others its followers. With each setback it gets more time.
-    pub(crate) fn is_mute(&self, now: Time, local: &Local) -> bool {
+    pub(crate) fn is_mute(&self, now: Time, core: &PeerCore) -> bool {
         let is_loading =
             self.state == LearnerState::AwaitingNewLeaderAck && self.snapshot_since.is_some();
-        let answers =
-            self.feature_level.has(Extension::EarlyPings) && self.expects_pings() && !is_loading;
-        let ms = local
+        let answers = self.feature_level.is_extended() && self.expects_pings() && !is_loading;
+        let ms = core
             .timing
-            .doubled(local.timing.silence_min_ms, local.elections.slow_attempts);
+            .doubled(core.timing.silence_min_ms, core.elections.slow_attempts);
         answers && self.state != LearnerState::Active && self.silence.ends_after(ms) <= now
     }
 

@@ -11,8 +11,8 @@ pub(crate) mod leader;
 pub(crate) mod learner;
 pub(crate) mod learner_link;
 mod lease;
+pub(crate) mod observer_master;
 pub(crate) mod proposals;
-pub(crate) mod relay;
 mod snapshot_queue;
 pub(crate) mod sync;
 

@@ -11,8 +11,8 @@
 use super::learner_link::{LearnerLink, LearnerState, LogCheck};
 use super::sync::{logged_diff, needs_snapshot};
 use crate::limits;
+use crate::peer::core::Context;
 use crate::peer::effect::{Effect, LinkId};
-use crate::peer::local::Context;
 use crate::zxid::Zxid;
 
 /// The snapshots that a leader or an observer master may still begin.
@@ -32,9 +32,9 @@ impl SnapshotSlots {
             running += 1;
             // One that takes this long is held up by its own link, and must not keep the nearer
             // observers waiting.
-            recent += usize::from(cx.now < since.after(cx.local.timing.init_ms()));
+            recent += usize::from(cx.now < since.after(cx.core.timing.init_ms()));
         }
-        let most = cx.local.options.max_snapshots.unwrap_or(usize::MAX);
+        let most = cx.core.options.max_snapshots.unwrap_or(usize::MAX);
         let unhurried = limits::SNAPSHOTS_AT_ONCE.saturating_sub(recent);
         Self(most.saturating_sub(running).min(unhurried))
     }
@@ -46,17 +46,16 @@ impl SnapshotSlots {
         (link, learner): (LinkId, &mut LearnerLink),
         (last_zxid, committed): (Zxid, Zxid),
     ) -> bool {
-        if learner.log_check == LogCheck::Passed || !needs_snapshot(cx.local, last_zxid, committed)
-        {
+        if learner.log_check == LogCheck::Passed || !needs_snapshot(cx.core, last_zxid, committed) {
             return true;
         }
         // A voter that has lost its disk connects as an observer, and the quorum misses it.
-        let is_voter = !learner.observer || cx.local.configs.is_voter(learner.id);
+        let is_voter = !learner.observer || cx.core.configs.is_voter(learner.id);
         let is_admitted = is_voter || self.0 > 0;
         self.0 = self.0.saturating_sub(1);
         if !is_admitted
             && learner.log_check == LogCheck::Due
-            && let Some(diff) = logged_diff(cx.local, learner, last_zxid)
+            && let Some(diff) = logged_diff(cx.core, learner, last_zxid)
         {
             learner.log_check = LogCheck::Ordered;
             cx.effects.push(Effect::CheckLog { link, diff });

@@ -3,11 +3,10 @@
 
 use super::history::History;
 use super::learner_link::{LearnerLink, LearnerState};
+use crate::peer::core::history_state::NO_HISTORY;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, LinkId};
-use crate::peer::local::history_state::NO_HISTORY;
-use crate::peer::local::{Context, Local};
 use crate::peer::logged_diff::LoggedDiff;
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
@@ -122,10 +121,10 @@ pub(crate) fn plan_sync(
 }
 
 /// True if the transactions in memory do not bring a learner up to date.
-pub(crate) fn needs_snapshot(local: &Local, last_zxid: Zxid, committed: Zxid) -> bool {
-    let start = local.epochs.current.start();
-    local.options.forces_snapshots
-        || plan_sync(last_zxid, &local.history, committed, start) == SyncPlan::Snapshot
+pub(crate) fn needs_snapshot(core: &PeerCore, last_zxid: Zxid, committed: Zxid) -> bool {
+    let start = core.epochs.current.start();
+    core.options.forces_snapshots
+        || plan_sync(last_zxid, &core.history, committed, start) == SyncPlan::Snapshot
 }
 
 /// Sends a learner what its history lacks. Committed transactions go with their commits;
@@ -138,13 +137,13 @@ pub(crate) fn send_history(
     committed: Zxid,
     give_up_at: Time,
 ) {
-    let history = &cx.local.history;
+    let history = &cx.core.history;
     let mut send = |packet| cx.effects.send(link, packet);
-    let start = cx.local.epochs.current.start();
+    let start = cx.core.epochs.current.start();
     let plan = plan_sync(last_zxid, history, committed, start);
     let would_skip = learner.keeps_log && (Zxid(1)..committed).contains(&last_zxid);
     let after = match plan {
-        _ if cx.local.options.forces_snapshots => {
+        _ if cx.core.options.forces_snapshots => {
             send_snapshot(cx, link, learner, last_zxid, committed)
         }
         SyncPlan::Diff { after } => {
@@ -161,7 +160,7 @@ pub(crate) fn send_history(
             committed
         }
         SyncPlan::Truncate { to } if let Some(txn) = history.txn_at(to) => {
-            let txn = learner.feature_level.has(Extension::Headers).then_some(txn);
+            let txn = learner.feature_level.is_extended().then_some(txn);
             send(Packet::Trunc { to, txn });
             to
         }
@@ -171,7 +170,7 @@ pub(crate) fn send_history(
             send_snapshot(cx, link, learner, last_zxid, committed)
         }
     };
-    for proposal in cx.local.history.after(after) {
+    for proposal in cx.core.history.after(after) {
         let is_committed = proposal.zxid <= committed;
         if is_committed || !learner.observer {
             cx.effects.send(link, Packet::Proposal(proposal.clone()));
@@ -191,9 +190,9 @@ pub(crate) fn send_new_leader(
     learner: &mut LearnerLink,
     config: &QuorumConfig,
 ) {
-    let kept = cx.local.later_list_of(learner.id);
+    let kept = cx.core.later_list_of(learner.id);
     let packet = Packet::NewLeader {
-        epoch: cx.local.epochs.current,
+        epoch: cx.core.epochs.current,
         config: Some(kept.as_ref().unwrap_or(config).to_string().into()),
     };
     cx.effects.send(link, packet);
@@ -208,7 +207,7 @@ fn send_snapshot(
     last_zxid: Zxid,
     committed: Zxid,
 ) -> Zxid {
-    let (history, start) = (&cx.local.history, cx.local.epochs.current.start());
+    let (history, start) = (&cx.core.history, cx.core.epochs.current.start());
     learner.snapshot_since = Some(cx.now);
     let applied = history.applied();
     // Apache's learners keep their log, and their next start replays whatever follows the
@@ -222,25 +221,25 @@ fn send_snapshot(
     cx.effects.push(Effect::SendSnapshot {
         link,
         zxid,
-        or_diff: logged_diff(cx.local, learner, last_zxid),
+        or_diff: logged_diff(cx.core, learner, last_zxid),
     });
     applied
 }
 
 /// The DIFF that could stand in for a learner's snapshot, if the log has it.
 pub(crate) fn logged_diff(
-    local: &Local,
+    core: &PeerCore,
     learner: &LearnerLink,
     last_zxid: Zxid,
 ) -> Option<Box<LoggedDiff>> {
     // Without the learner's last transaction, nothing would show that it has another history.
     let last_txn = learner
         .last_txn
-        .filter(|txn| txn.zxid == last_zxid && !local.options.forces_snapshots)?;
-    let has_writes = local.history.applied() > local.epochs.current.start();
+        .filter(|txn| txn.zxid == last_zxid && !core.options.forces_snapshots)?;
+    let has_writes = core.history.applied() > core.epochs.current.start();
     Some(Box::new(LoggedDiff {
-        is_streamed: learner.feature_level.has(Extension::Health) && has_writes,
-        ..local.history.logged_diff(last_txn)?
+        is_streamed: learner.feature_level.is_extended() && has_writes,
+        ..core.history.logged_diff(last_txn)?
     }))
 }
 

@@ -9,7 +9,7 @@
 //! | `BAD_ARGUMENTS` | This connection has no snapshot that goes on at `offset`. Begin again at 0. |
 //! | `THROTTLED_OP` | The server has too many such readers, its disk lags, or it has lost its leader. Try again, or another server. |
 //! | `SYSTEM_ERROR` | A file is damaged or was just removed. The server logs which. Try another server. |
-//! | `UNIMPLEMENTED` | The server is Apache's, or older than 0.2.0. It also closes the connection. |
+//! | `UNIMPLEMENTED` | The server is Apache's. It also closes the connection. |
 
 use bytes::{Bytes, BytesMut};
 

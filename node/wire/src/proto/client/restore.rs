@@ -32,8 +32,7 @@ pub enum Restore {
     /// Ends all other sessions that exist when the restore first sends this. Fails with `NOT_EMPTY`
     /// until they are gone, so repeat it.
     EndSessions,
-    /// Ends this session's restore, if it has one. Send it before `Begin`, too: a leader of release
-    /// `f096d7d7`, which lets versions go back, answers `MARSHALLING_ERROR`.
+    /// Ends this session's restore, if it has one.
     End,
 }
 

@@ -43,7 +43,6 @@ impl Jute for Health {
             3 => Self::AskDigest(zxid),
             4 => Self::Digest(zxid, value),
             5 => Self::Diverged(zxid),
-            // 6 was part of an answer in feature level 4, whose learners are not asked any more.
             7 => Self::Copied(zxid),
             8 => Self::Snapshot(zxid),
             9 => Self::Agreed(zxid, Zxid(value)),

@@ -10,15 +10,15 @@ use crate::crd::recovery::{CopyStatus, INTACT};
 use crate::membership::{Role, ServerId};
 use crate::observed::backup::Bucket;
 use crate::observed::{Instance, Member, Observed, Unrecoverable, epoch};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// True if too few voters have data to ever elect a leader. Voters without volumes have no way
 /// back, and may begin again by themselves.
-pub(crate) fn is_quorum_lost(cluster: &Cluster, observed: &Observed) -> bool {
+pub(crate) fn is_quorum_lost(spec: &ValidSpec, observed: &Observed) -> bool {
     if !observed.was_led()
         || observed.members.values().any(Member::serves)
         || observed.recovery.under_way().is_some()
-        || cluster.voters.storage.ephemeral
+        || spec.voters.storage.ephemeral
     {
         return false;
     }
@@ -28,11 +28,11 @@ pub(crate) fn is_quorum_lost(cluster: &Cluster, observed: &Observed) -> bool {
 }
 
 /// The copies to choose from, the best one first. Empty if there is nothing to recover from.
-pub(crate) fn copies(cluster: &Cluster, observed: &Observed) -> Vec<CopyStatus> {
+pub(crate) fn copies(spec: &ValidSpec, observed: &Observed) -> Vec<CopyStatus> {
     if observed.recovery.under_way().is_some() {
         return observed.recovery.copies.clone();
     }
-    if !is_quorum_lost(cluster, observed) {
+    if !is_quorum_lost(spec, observed) {
         return Vec::new();
     }
     let mut ids = voters(observed);
@@ -40,10 +40,10 @@ pub(crate) fn copies(cluster: &Cluster, observed: &Observed) -> Vec<CopyStatus> 
     ids.extend(
         observed
             .with_role(Role::Observer)
-            .filter(|_| !cluster.observers.storage.ephemeral),
+            .filter(|_| !spec.observers.storage.ephemeral),
     );
     let mut all: Vec<_> = ids.into_iter().map(|id| of_member(observed, id)).collect();
-    all.extend(cluster.backup.as_ref().map(|_| of_backup(observed)));
+    all.extend(spec.backup.as_ref().map(|_| of_backup(observed)));
     all.sort_by_key(|(zxid, copy)| {
         (
             Reverse(*zxid),

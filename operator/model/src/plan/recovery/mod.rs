@@ -27,9 +27,9 @@ use crate::crd::spec::Retention;
 use crate::membership::{Role, SERVER_ID_MAX, ServerId};
 use crate::observed::backup::{Bucket, Task};
 use crate::observed::{Instance, Member, Observed};
+use crate::plan::standing::Rollout;
 use crate::wanted::backup::Source;
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The rules of a recovery, by rank.
 pub(super) const RULES: &[Rule] = &[
@@ -40,27 +40,27 @@ pub(super) const RULES: &[Rule] = &[
 
 /// Begins a recovery if the manifest approves one of the copies. Another copy may be chosen until
 /// one is seeded.
-pub(super) fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn begin(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let recovery = &observed.recovery;
     let is_seeded = recovery
         .under_way()
         .is_some_and(|it| it.phase == Phase::Waiting);
-    let approval = &cluster.recover_from;
+    let approval = &spec.recover_from;
     if approval.is_none() || *approval == recovery.spent || is_seeded {
         return Verdict::Pass;
     }
-    if !copies(cluster, observed)
+    if !copies(spec, observed)
         .iter()
         .any(|it| it.approval() == *approval)
     {
         return Verdict::Pass;
     }
-    decide(cluster, observed, approval.clone())
+    decide(spec, observed, approval.clone())
 }
 
 /// Withdraws the seed, stops the members, and retires the former ones. After a recovery, that
 /// concerns only those that return.
-pub(super) fn clear_away(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn clear_away(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let recovery = &observed.recovery;
     let Some(record) = &recovery.record else {
         return Verdict::Pass;
@@ -86,7 +86,7 @@ pub(super) fn clear_away(_: &Cluster, _: &Desired, observed: &Observed) -> Verdi
     })
 }
 
-fn proceed(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+fn proceed(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let recovery = &observed.recovery;
     let record = recovery
         .under_way()
@@ -97,7 +97,7 @@ fn proceed(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict
         }
         (Phase::Stopping, _) => {
             // The status drops fractions of a second.
-            let wait = desired.session_timeout_max() + Duration::from_secs(1);
+            let wait = rollout.desired.session_timeout_max() + Duration::from_secs(1);
             let serves_at = Some(Time(recovery.now + wait));
             enter(
                 Phase::Seeding,
@@ -107,7 +107,7 @@ fn proceed(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict
                 },
             )
         }
-        (Phase::Seeding, _) => seed(cluster, observed, record),
+        (Phase::Seeding, _) => seed(spec, observed, record),
         (Phase::Waiting, Some(at)) if recovery.now < at.0 => Verdict::Wait(Reason::Sessions(at.0)),
         (Phase::Waiting, _) if recovery.seed == Task::Stopping => Verdict::Wait(Reason::Seeding),
         (Phase::Waiting, _) => enter(Phase::Done, record),
@@ -116,7 +116,7 @@ fn proceed(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict
 }
 
 /// Decides whether a new ensemble begins with a backup, empty, or not yet.
-pub(super) fn restore(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn restore(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     if observed.initial.is_some() || observed.was_led() {
         return Verdict::Pass;
     }
@@ -130,14 +130,14 @@ pub(super) fn restore(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
             false => Verdict::Do(Step::retire(id, data)),
         };
     }
-    let (backup, shipper) = (cluster.backup.as_ref(), observed.backup.shipper.as_ref());
+    let (backup, shipper) = (spec.backup.as_ref(), observed.backup.shipper.as_ref());
     let history = shipper.and_then(|it| it.history);
     let is_abandoned =
         history.is_some() && backup.is_some_and(|it| it.spec.abandon_history == history);
     let bucket = backup
         .filter(|_| !is_abandoned)
         .map_or(Bucket::Empty, |_| observed.backup.bucket());
-    match (bucket, &cluster.restore) {
+    match (bucket, &spec.restore) {
         (Bucket::Unknown, _) => {
             Verdict::Wait(Reason::BackupUnknown(observed.backup.trouble().cloned()))
         }
@@ -149,12 +149,12 @@ pub(super) fn restore(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
                     .any(|own| format!("{url}/").starts_with(&format!("{own}/")))
             };
             match restore.url.iter().all(is_own) {
-                true => decide(cluster, observed, None),
+                true => decide(spec, observed, None),
                 false => Verdict::Wait(Reason::TwoBackups(history)),
             }
         }
         (Bucket::Empty, Some(it)) if it.url.is_some() || it.until.is_some() => {
-            decide(cluster, observed, None)
+            decide(spec, observed, None)
         }
         (Bucket::Empty, _) => Verdict::Pass,
     }
@@ -167,7 +167,7 @@ pub(super) fn is_first_voter(observed: &Observed, id: ServerId) -> bool {
 }
 
 /// Chooses the first voter, and writes off all other members.
-fn decide(cluster: &Cluster, observed: &Observed, from: Option<RecoverFrom>) -> Verdict {
+fn decide(spec: &ValidSpec, observed: &Observed, from: Option<RecoverFrom>) -> Verdict {
     let recovery = &observed.recovery;
     let all_ids = || (1..=SERVER_ID_MAX).map(ServerId);
     let mut former: BTreeSet<ServerId> = voters(observed);
@@ -179,14 +179,12 @@ fn decide(cluster: &Cluster, observed: &Observed, from: Option<RecoverFrom>) -> 
     let in_place = observed
         .with_role(Role::Voter)
         .find(|id| Some(id.0) == source);
-    let free = all_ids().filter(|id| !former.contains(id) && !cluster.reserves(*id));
+    let free = all_ids().filter(|id| !former.contains(id) && !spec.reserves(*id));
     let Some(first) = in_place.or(observed.choose_ids(Role::Voter, free, 1).pop()) else {
         return Verdict::Wait(Reason::NoFreeId);
     };
     former.remove(&first);
-    let epochs = copies(cluster, observed)
-        .into_iter()
-        .filter_map(|it| it.epoch);
+    let epochs = copies(spec, observed).into_iter().filter_map(|it| it.epoch);
     Verdict::Do(Step::Recover(Box::new(RecoveryStatus {
         phase: Phase::Stopping,
         from,
@@ -205,7 +203,7 @@ fn decide(cluster: &Cluster, observed: &Observed, from: Option<RecoverFrom>) -> 
     })))
 }
 
-fn seed(cluster: &Cluster, observed: &Observed, record: &RecoveryStatus) -> Verdict {
+fn seed(spec: &ValidSpec, observed: &Observed, record: &RecoveryStatus) -> Verdict {
     let id = ServerId(record.member);
     let failed = |why: &str| Verdict::Wait(Reason::SeedFailed(why.into()));
     let is_gone = |id| {
@@ -217,12 +215,12 @@ fn seed(cluster: &Cluster, observed: &Observed, record: &RecoveryStatus) -> Verd
     if record.source_member().is_some_and(is_gone) {
         return failed("the chosen copy is gone; choose another of status.copies");
     }
-    if cluster.source(record).is_none() {
+    if spec.source(record).is_none() {
         return failed(
             "the manifest names no backup any more; put spec.backup or spec.restore back",
         );
     }
-    let restore = cluster
+    let restore = spec
         .restore
         .as_ref()
         .filter(|_| record.source_member().is_none());
@@ -245,15 +243,15 @@ fn seed(cluster: &Cluster, observed: &Observed, record: &RecoveryStatus) -> Verd
         _ if member.lost_its_volume() => Verdict::Wait(Reason::Stopping(vec![id])),
         Task::Absent => Verdict::Do(Step::Seed { id }),
         Task::Failing(_) if member.undersized => Verdict::Do(Step::GrowVolume { id }),
-        Task::Failing(why) => failed(&format!("{why}{}", hint(cluster, record))),
+        Task::Failing(why) => failed(&format!("{why}{}", hint(spec, record))),
         Task::Running => Verdict::Wait(Reason::Seeding),
         Task::Succeeded => enter(Phase::Waiting, record),
     }
 }
 
 /// Names the field that chooses another point.
-fn hint(cluster: &Cluster, record: &RecoveryStatus) -> &'static str {
-    match cluster.source(record) {
+fn hint(spec: &ValidSpec, record: &RecoveryStatus) -> &'static str {
+    match spec.source(record) {
         Some(Source::Own(_, _, Some(_))) => {
             "; remove spec.restore.until if it is left from an earlier restore; a new ensemble reaches older histories by spec.restore.history"
         }

@@ -6,18 +6,18 @@ use crate::crd::status::Finding;
 use crate::crd::status::MembershipStatus;
 use crate::observed::{Member, Observed};
 use crate::plan::{Plan, Step};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Records the next phase. One write spends the approval and replaces the membership.
 pub(crate) fn record(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     plan: &Plan,
     status: &mut ZooKeeperEnsembleStatus,
 ) {
     // An idle ensemble keeps its zxid, so that alone would let a forgotten field approve a later
     // recovery.
-    let mut is_spent = cluster.recover_from == observed.recovery.spent
+    let mut is_spent = spec.recover_from == observed.recovery.spent
         || observed.members.values().any(Member::serves);
     if let Some(Step::Recover(record)) = &plan.next {
         let alone = MembershipStatus {
@@ -28,16 +28,16 @@ pub(crate) fn record(
         (status.membership, status.recovery) = (Some(alone), Some(*record.clone()));
         is_spent |= record.phase == Phase::Stopping;
     }
-    status.spent_consent = cluster.recover_from.clone().filter(|_| is_spent);
+    status.spent_consent = spec.recover_from.clone().filter(|_| is_spent);
 }
 
 /// Says why `recoverFrom` has no effect, unless it has had one.
 pub(crate) fn refused(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     status: &ZooKeeperEnsembleStatus,
 ) -> Option<Finding> {
-    let approval = Some(cluster.recover_from.clone()?);
+    let approval = Some(spec.recover_from.clone()?);
     let used = status.recovery.as_ref().filter(|it| it.from == approval);
     let was_recovering = observed.recovery.under_way().is_some();
     if used.is_some_and(|it| it.phase != Phase::Done || was_recovering || status.copies.is_empty())

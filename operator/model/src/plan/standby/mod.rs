@@ -17,18 +17,18 @@ use crate::crd::standby::{FollowState, LATEST, zxid_in};
 use crate::membership::Membership;
 use crate::observed::standby::Position;
 use crate::observed::{Answer, Instance, Member, Observed, Resize, State};
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::Rollout;
+use crate::wanted::valid_spec::ValidSpec;
 use site::SiteWait;
 
 /// Stops an ensemble that is told to follow, but has a history of its own. The usual case is a
 /// former home on its old volumes: it would take writes that the new one never gets.
-pub(super) fn keep_from_leading(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn keep_from_leading(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let wait = Verdict::Wait(Reason::Site(SiteWait::OwnHistory(
-        cluster.namespace.clone(),
-        cluster.name.clone(),
+        spec.namespace.clone(),
+        spec.name.clone(),
     )));
-    if observed.must_not_lead(cluster.follow.as_ref()) {
+    if observed.must_not_lead(spec.follow.as_ref()) {
         return match suspension::stop(observed, |_, _| true) {
             Verdict::Do(stop) => Verdict::Do(stop),
             Verdict::Pass | Verdict::Wait(_) => wait,
@@ -36,25 +36,25 @@ pub(super) fn keep_from_leading(cluster: &Cluster, _: &Desired, observed: &Obser
     }
     // A promoted site has lost its status, so its manifest was read as that of a site without
     // voters. The status of this pass corrects that.
-    match observed.standby().is_none() && cluster.voters.replicas == 0 {
+    match observed.standby().is_none() && spec.voters.replicas == 0 {
         true => wait,
         false => Verdict::Pass,
     }
 }
 
 /// Waits until a standby knows its source, and promotes it if the manifest approves that.
-pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn rule(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let Some(follow) = observed.standby() else {
         return Verdict::Pass;
     };
     if observed.home().is_none() && follow.record.servers.is_empty() {
         let secret = follow.record.secret_name.clone();
-        return Verdict::Wait(match cluster.secret_problem.clone().zip(secret) {
+        return Verdict::Wait(match spec.secret_problem.clone().zip(secret) {
             Some((problem, name)) => Reason::Site(SiteWait::NoSecret(problem, name)),
             None => Reason::SourceUnknown,
         });
     }
-    if approval(cluster).is_none() || refusal(cluster, observed).is_some() {
+    if approval(spec).is_none() || refusal(spec, observed).is_some() {
         return Verdict::Pass;
     }
     // A member whose answer was only lost may have the newest write.
@@ -67,7 +67,7 @@ pub(super) fn rule(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdi
 }
 
 /// Reports that no member of a standby has a leader.
-pub(super) fn reach_source(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn reach_source(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let members = || observed.members.values();
     let is_cut_off = observed.standby().is_some()
         && members().any(|it| it.answer.is_some())
@@ -80,8 +80,8 @@ pub(super) fn reach_source(_: &Cluster, _: &Desired, observed: &Observed) -> Ver
 }
 
 /// Why `promoteAt` has no effect, as a reason and in words. `None` if it has one, or is not set.
-fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, String)> {
-    let approval = Some(approval(cluster)?.clone());
+fn refusal(spec: &ValidSpec, observed: &Observed) -> Option<(&'static str, String)> {
+    let approval = Some(approval(spec)?.clone());
     let record = &observed.standby()?.record;
     if record.state == FollowState::SourceRuns || record.spent_consent == approval {
         let words = "it was set while the source ran; remove it, stop the source, and set it anew";
@@ -110,13 +110,13 @@ fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, Stri
 }
 
 /// The value of `promoteAt`.
-fn approval(cluster: &Cluster) -> Option<&String> {
-    cluster.follow.as_ref()?.promote_at.as_ref()
+fn approval(spec: &ValidSpec) -> Option<&String> {
+    spec.follow.as_ref()?.promote_at.as_ref()
 }
 
 /// After the promotion: gives members their own list. They change over as soon as they find it in
 /// their file.
-pub(super) fn convert(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn convert(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let promoted = observed
         .follow
         .as_ref()
@@ -130,8 +130,8 @@ pub(super) fn convert(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict 
 }
 
 /// For a forecast: lets every member catch up, and the source stop if the manifest expects that.
-pub(super) fn settle(cluster: &Cluster, world: &mut Observed) {
-    let state = approval(cluster).map_or(State::Observer, |_| State::NotServing);
+pub(super) fn settle(spec: &ValidSpec, world: &mut Observed) {
+    let state = approval(spec).map_or(State::Observer, |_| State::NotServing);
     let standby = Some(Position {
         zxid: u64::MAX,
         is_confirmed: true,

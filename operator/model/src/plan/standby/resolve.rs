@@ -12,9 +12,9 @@ use crate::membership::ServerId;
 use crate::observed::standby::{FOLLOWING, Follow, is_standby_file};
 use crate::observed::{Answer, Instance, Member, Observed, Outgoing, State};
 use crate::plan::safety;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
-impl Cluster {
+impl ValidSpec {
     /// Turns the default TLS off for a standby that calls its source's servers, because they do not
     /// know its CA.
     pub fn fit_tls_to_source(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
@@ -69,12 +69,12 @@ impl Observed {
 
     /// Records the home of a site. Members whose ids it no longer offers make way for new ones.
     /// They stay while they may have the best copy: home may have begun anew, with an empty tree.
-    pub(crate) fn set_home(&mut self, cluster: &Cluster) {
+    pub(crate) fn set_home(&mut self, spec: &ValidSpec) {
         if let Some(follow) = &mut self.follow {
-            follow.record.home.clone_from(&cluster.home);
+            follow.record.home.clone_from(&spec.home);
         }
         if self.home().is_some() && safety::confirmed(self).is_ok() {
-            let ids = self.ids_for_members(cluster.follow.as_ref());
+            let ids = self.ids_for_members(spec.follow.as_ref());
             for (id, member) in &mut self.members {
                 if !ids.contains(&id.0) {
                     member.outgoing.get_or_insert(Outgoing::Requested);

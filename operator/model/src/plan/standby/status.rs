@@ -7,11 +7,11 @@ use crate::crd::standby::{FollowState, FollowStatus, LATEST, PROMOTION_REFUSED};
 use crate::crd::status::Finding;
 use crate::observed::Observed;
 use crate::plan::{Plan, Step};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Records the state. One write promotes the standby and gives it a membership.
 pub(crate) fn record(
-    cluster: &Cluster,
+    spec: &ValidSpec,
     observed: &Observed,
     plan: &Plan,
     status: &mut ZooKeeperEnsembleStatus,
@@ -35,7 +35,7 @@ pub(crate) fn record(
         }
     }
     // A forgotten field must not turn the next break in the network into a second history.
-    let approval = approval(cluster).cloned();
+    let approval = approval(spec).cloned();
     let is_spent = record.state != FollowState::SourceDown || record.spent_consent == approval;
     record.spent_consent = approval.filter(|_| is_spent);
 }
@@ -49,10 +49,10 @@ pub(crate) fn drop_progress(record: &mut FollowStatus) {
 }
 
 /// Adds a standby's conditions, and corrects those that assume a leader.
-pub(crate) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Finding>) {
+pub(crate) fn amend(spec: &ValidSpec, observed: &Observed, facts: &mut Vec<Finding>) {
     let mut add =
         |kind, holds, reason, words: &str| facts.push((kind, holds, reason, words.into()));
-    if observed.must_not_lead(cluster.follow.as_ref()) {
+    if observed.must_not_lead(spec.follow.as_ref()) {
         add(IGNORED, true, HAS_OWN_HISTORY, OWN_HISTORY);
     }
     let Some(follow) = &observed.follow else {
@@ -81,7 +81,7 @@ pub(crate) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Find
         "HasSource",
         "the members observe the source, and do not vote",
     );
-    if cluster.follow.is_none() {
+    if spec.follow.is_none() {
         add(
             IGNORED,
             true,
@@ -89,7 +89,7 @@ pub(crate) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Find
             "removing spec.follow does not end a standby; put it back, and run zke promote",
         );
     }
-    if let Some((reason, words)) = refusal(cluster, observed) {
+    if let Some((reason, words)) = refusal(spec, observed) {
         add(
             PROMOTION_REFUSED,
             true,

@@ -9,8 +9,8 @@ use zoo::keys;
 
 use super::declared::{USERS, declared};
 use crate::observed::take_over::image_change;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
+use crate::wanted::valid_spec::ValidSpec;
 use crate::wanted::validate::bytes;
 
 pub use super::declared::config_maps;
@@ -65,7 +65,7 @@ impl OldServers {
     }
 
     /// The reasons why members with this manifest must not take a seat, each with its fix.
-    pub fn obstacles(&self, cluster: &Cluster, logins: &Logins) -> Vec<String> {
+    pub fn obstacles(&self, spec: &ValidSpec, logins: &Logins) -> Vec<String> {
         let or_image = self.image_change.as_ref().map(|it| format!(", or {it}"));
         let or_image = or_image.unwrap_or_default();
         let unshared = UNSHARED.iter().filter(|(key, _)| self.has(key));
@@ -75,14 +75,14 @@ impl OldServers {
             )
         });
         unshared
-            .chain(self.stricter_settings(cluster))
-            .chain(self.lack_of_room(cluster))
-            .chain(self.failing_logins(cluster, logins))
+            .chain(self.stricter_settings(spec))
+            .chain(self.lack_of_room(spec))
+            .chain(self.failing_logins(spec, logins))
             .collect()
     }
 
-    fn stricter_settings(&self, cluster: &Cluster) -> Vec<String> {
-        let desired = desired(cluster);
+    fn stricter_settings(&self, spec: &ValidSpec) -> Vec<String> {
+        let desired = desired(spec);
         let mut ours = desired.voter.keys.clone();
         let timeout_max = desired.session_timeout_max().as_millis();
         ours.insert("maxSessionTimeout".into(), timeout_max.to_string());
@@ -102,13 +102,13 @@ impl OldServers {
         NOTICED.iter().filter_map(obstacle).collect()
     }
 
-    fn lack_of_room(&self, cluster: &Cluster) -> Option<String> {
+    fn lack_of_room(&self, spec: &ValidSpec) -> Option<String> {
         let data: f64 = self
             .settings
             .get("zk_approximate_data_size")?
             .parse()
             .ok()?;
-        let voters = &cluster.voters;
+        let voters = &spec.voters;
         let limits = voters.resources.as_ref().and_then(|it| it.limits.as_ref());
         let sizes = [
             ("storage.size", Some(&voters.storage.size)),
@@ -126,11 +126,11 @@ impl OldServers {
         ))
     }
 
-    fn failing_logins(&self, cluster: &Cluster, logins: &Logins) -> Option<String> {
+    fn failing_logins(&self, spec: &ValidSpec, logins: &Logins) -> Option<String> {
         if !self.has("sasl") {
             return None;
         }
-        let Some(sasl) = &cluster.sasl else {
+        let Some(sasl) = &spec.sasl else {
             return Some("its clients can log in with SASL, and members would refuse them; add spec.sasl with the same users".into());
         };
         let (secret, tried) = match logins {

@@ -5,13 +5,13 @@ use crate::membership::{Membership, Role, Server};
 use crate::observed::backup::Task;
 use crate::observed::take_over::{Names, Occupant};
 use crate::observed::{Instance, Member, Observed};
-use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::take_over::Progress;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// Applies what a step changes by itself.
 pub(crate) fn after(
-    cluster: &mut Cluster,
+    spec: &mut ValidSpec,
     templates: &mut Desired,
     world: &mut Observed,
     step: &SeatStep,
@@ -29,7 +29,7 @@ pub(crate) fn after(
                     servers,
                 });
             }
-            cluster.resume_take_over(Progress::Recorded(*record.clone()));
+            spec.resume_take_over(Progress::Recorded(*record.clone()));
         }
         SeatStep::Withdraw(id) => {
             seats.names = Names::Withdrawn(*id);
@@ -45,14 +45,14 @@ pub(crate) fn after(
         SeatStep::Release(id) => drop(seats.pods.remove(id)),
         SeatStep::Scale(replicas) => seats.replicas = *replicas,
         SeatStep::Rename(_) => seats.has_old_names = false,
-        SeatStep::End => cluster.resume_take_over(Progress::Over),
+        SeatStep::End => spec.resume_take_over(Progress::Over),
     }
-    *templates = desired(cluster);
+    *templates = desired(spec);
 }
 
 /// Lets the StatefulSet get its pods, the tasks end, and the caches expire.
-pub(crate) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observed) {
-    let (Some(record), seats) = (cluster.take_over_record(), &mut world.seats) else {
+pub(crate) fn settle(spec: &ValidSpec, templates: &Desired, world: &mut Observed) {
+    let (Some(record), seats) = (spec.take_over_record(), &mut world.seats) else {
         return;
     };
     seats.moved.clear();
@@ -61,7 +61,7 @@ pub(crate) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observe
     if matches!(seats.names, Names::Withdrawn(id) if !runs(id)) {
         seats.names = Names::InPlace;
     }
-    seats.has_old_names |= cluster.is_mixed();
+    seats.has_old_names |= spec.is_mixed();
     for id in record.ids() {
         match (seats.pods.get_mut(&id), record.ordinal(id) < seats.replicas) {
             (Some(Occupant::Placeholder(task) | Occupant::Sealed(task)), _)

@@ -29,8 +29,8 @@ use crate::membership::{Role, ServerId};
 use crate::observed::backup::Task;
 use crate::observed::take_over::{Names, Occupant};
 use crate::observed::{Instance, Member, Observed};
-use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::plan::standing::Rollout;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// A step of a take-over.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,12 +117,12 @@ pub(super) const FINISHING: &[Rule] = &[
 
 /// Keeps the servers of a StatefulSet that is left behind from starting. Nothing waits for that.
 /// Only `takeOver` proves the right to scale it.
-pub(super) fn guard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn guard(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let seats = &observed.seats;
     let Some(record) = &seats.left_behind else {
         return Verdict::Pass;
     };
-    let mut named = cluster.take_over.iter();
+    let mut named = spec.take_over.iter();
     let may_scale = named.any(|it| it.stateful_set == record.stateful_set);
     if may_scale && seats.replicas > 0 && seats.has_old_pods(record) {
         return take(SeatStep::Scale(0));
@@ -135,15 +135,18 @@ pub(super) fn guard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
 }
 
 /// Comes last: the restarts for TLS wait until DNS leads the old names to the members' Services.
-pub(super) fn end(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
-    cluster
-        .take_over_record()
+pub(super) fn end(spec: &ValidSpec, _: &Rollout<'_>, _: &Observed) -> Verdict {
+    spec.take_over_record()
         .map_or(Verdict::Pass, |_| take(SeatStep::End))
 }
 
 /// The usual rollout, but slow enough that clients always know the address of a server that runs.
-pub(super) fn paced_rollout(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    match rollout::rule(cluster, desired, observed) {
+pub(super) fn paced_rollout(
+    spec: &ValidSpec,
+    rollout: &Rollout<'_>,
+    observed: &Observed,
+) -> Verdict {
+    match rollout::rule(spec, rollout, observed) {
         Verdict::Do(step @ Step::Restart { id }) => after_dns(observed, Some(id), step),
         Verdict::Do(step @ Step::RestartObservers { .. }) => after_dns(observed, None, step),
         verdict => verdict,
@@ -151,8 +154,8 @@ pub(super) fn paced_rollout(cluster: &Cluster, desired: &Desired, observed: &Obs
 }
 
 /// Records the StatefulSet. All later rules rely on that.
-fn inspect(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    match (&observed.seats.inspection, cluster.take_over_record()) {
+fn inspect(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    match (&observed.seats.inspection, spec.take_over_record()) {
         (Some(found), _) => take(SeatStep::Record(Box::new(found.clone()))),
         (None, Some(_)) => Verdict::Pass,
         (None, None) => {
@@ -162,20 +165,20 @@ fn inspect(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }
 }
 
-fn obstacle(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn obstacle(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let why = observed.seats.obstacle.clone();
     why.map_or(Verdict::Pass, blocked)
 }
 
-fn trial(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn trial(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     match observed.seats.is_trial_pending {
         true => wait(SeatWait::Trial),
         false => Verdict::Pass,
     }
 }
 
-fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let cx = Move::of(cluster, observed);
+fn begin(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let cx = Move::of(spec, observed);
     match cx.wanted.seats {
         0 => Verdict::Pass,
         _ => cx.enter(Phase::Moving),
@@ -184,8 +187,8 @@ fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Restores a placeholder that somebody has deleted. If the StatefulSet was quicker, its server
 /// must go first.
-fn fence(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let (cx, seats) = (Move::of(cluster, observed), &observed.seats);
+fn fence(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let (cx, seats) = (Move::of(spec, observed), &observed.seats);
     let ours = cx.record.ids().filter(|id| cx.member(*id).is_some());
     first(ours.map(|id| match seats.pods.get(&id) {
         Some(Occupant::Placeholder(_) | Occupant::Sealed(_)) => Verdict::Pass,
@@ -197,21 +200,21 @@ fn fence(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Calls a withdrawal off if another pod fails, since servers find each other by these names. One
 /// lost answer is no reason.
-fn mend_names(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+fn mend_names(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let is_up = |id| {
         observed
             .members
             .get(&id)
             .is_some_and(|it| it.pod.ready != Some(false))
     };
-    let mut ids = Move::of(cluster, observed).record.ids();
+    let mut ids = Move::of(spec, observed).record.ids();
     match observed.seats.names {
         Names::Withdrawn(leaves) if ids.all(|id| id == leaves || is_up(id)) => Verdict::Pass,
-        _ => readmit(cluster, desired, observed),
+        _ => readmit(spec, rollout, observed),
     }
 }
 
-fn readmit(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+fn readmit(_: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     match observed.seats.names {
         Names::InPlace => Verdict::Pass,
         Names::Withdrawn(_) | Names::Disordered => take(SeatStep::Readmit),
@@ -220,8 +223,8 @@ fn readmit(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Takes the next step of the way back. While there is none, the member is looked after like any
 /// other.
-fn give_back(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    match Move::of(cluster, observed).way_back() {
+fn give_back(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    match Move::of(spec, observed).way_back() {
         step @ Verdict::Do(_) if observed.seats.obstacle.is_none() => step,
         _ => Verdict::Pass,
     }
@@ -229,8 +232,8 @@ fn give_back(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Creates members. One that has lost its volume begins again under the same id. A seal that fails
 /// holds up only the next seat.
-fn keep_volumes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let (cx, role) = (Move::of(cluster, observed), Role::Voter);
+fn keep_volumes(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let (cx, role) = (Move::of(spec, observed), Role::Voter);
     let step_for = |id: ServerId| match (cx.member(id), observed.seats.pods.get(&id)) {
         (Some(it), _) if it.retired || it.lost_its_volume() || it.waits_for_wrong_volume => {
             cx.discard(id, it)
@@ -248,7 +251,7 @@ fn keep_volumes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict 
     first_step(cx.record.ids().map(step_for))
 }
 
-fn keep_running(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+fn keep_running(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
     let usual = [
         tls::certify,
         tls::shift,
@@ -257,12 +260,12 @@ fn keep_running(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Ve
         super::grow_full,
         super::growth::rule,
     ];
-    first_step(usual.iter().map(|it| it(cluster, desired, observed)))
+    first_step(usual.iter().map(|it| it(spec, rollout, observed)))
 }
 
 /// Brings an old server back, or undoes what somebody else has done to the replicas.
-fn scale(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let (cx, replicas) = (Move::of(cluster, observed), observed.seats.replicas);
+fn scale(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let (cx, replicas) = (Move::of(spec, observed), observed.seats.replicas);
     let vacates = cx.left > cx.to_leave && replicas + 1 == cx.left;
     match replicas == cx.left || vacates {
         true => Verdict::Pass,
@@ -271,14 +274,14 @@ fn scale(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 }
 
 /// Seals all seats that are held, except for the one that is going back.
-fn seal_all(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let cx = Move::of(cluster, observed);
+fn seal_all(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let cx = Move::of(spec, observed);
     let lowest = cx.left + u32::from(cx.left < cx.to_leave);
     first((lowest..cx.record.seats).map(|it| seal(observed, cx.id(it))))
 }
 
-fn take_next(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let (cx, seats) = (Move::of(cluster, observed), &observed.seats);
+fn take_next(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let (cx, seats) = (Move::of(spec, observed), &observed.seats);
     if cx.left <= cx.to_leave {
         return cx.way_back();
     }
@@ -297,9 +300,9 @@ fn take_next(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Rolls out changes of the manifest. The voters' budget counts no old server, and would refuse an
 /// eviction.
-fn roll(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let cx = Move::of(cluster, observed);
-    match rollout::rule(cluster, desired, observed) {
+fn roll(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let cx = Move::of(spec, observed);
+    match rollout::rule(spec, rollout, observed) {
         Verdict::Do(step @ Step::Restart { id }) => {
             let restart = match cx.left {
                 0 => after_dns(observed, Some(id), step),
@@ -307,13 +310,13 @@ fn roll(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
             };
             first([cx.withdraw(id), restart])
         }
-        Verdict::Pass => super::grow(cluster, desired, observed),
+        Verdict::Pass => super::grow(spec, rollout, observed),
         verdict => verdict,
     }
 }
 
-fn rest(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let cx = Move::of(cluster, observed);
+fn rest(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let cx = Move::of(spec, observed);
     let (of, taken) = (cx.record.seats, cx.record.seats - cx.left);
     let asked = if cx.left == 0 && cx.wanted.finish {
         cx.enter(Phase::Finishing)
@@ -330,15 +333,15 @@ fn rest(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     first([cx.all_serve(), asked])
 }
 
-fn rename(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let cx = Move::of(cluster, observed);
+fn rename(spec: &ValidSpec, rollout: &Rollout<'_>, observed: &Observed) -> Verdict {
+    let cx = Move::of(spec, observed);
     let step = match &observed.committed {
         Some(it) if observed.seats.has_old_names => {
             after_dns(observed, None, Step::Seat(SeatStep::Rename(it.version)))
         }
         _ => cx.enter(Phase::Renamed),
     };
-    let update = rollout::update_slot(cluster, desired, observed);
+    let update = rollout::update_slot(spec, rollout, observed);
     first([cx.all_serve(), update, step])
 }
 
@@ -354,8 +357,8 @@ struct Move<'a> {
 }
 
 impl<'a> Move<'a> {
-    fn of(cluster: &'a Cluster, observed: &'a Observed) -> Self {
-        let both = cluster.take_over.as_ref().zip(cluster.take_over_record());
+    fn of(spec: &'a ValidSpec, observed: &'a Observed) -> Self {
+        let both = spec.take_over.as_ref().zip(spec.take_over_record());
         let (wanted, record) = both.expect("the inspection comes first");
         let seats = &observed.seats;
         let is_ours = |id: &ServerId| {
@@ -367,7 +370,7 @@ impl<'a> Move<'a> {
             wanted,
             record,
             left: record.ids().take_while(|id| !is_ours(id)).count() as u32,
-            to_leave: match cluster.is_mixed() {
+            to_leave: match spec.is_mixed() {
                 true => record.seats.saturating_sub(wanted.seats),
                 false => 0,
             },

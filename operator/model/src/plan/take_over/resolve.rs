@@ -7,7 +7,7 @@ use crate::membership::{Membership, ServerId};
 use crate::observed::take_over::Seats;
 use crate::observed::{Member, Observed};
 use crate::stage::{Servers, TlsStage};
-use crate::wanted::cluster::Cluster;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The facts about the StatefulSet.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub struct OldSet {
     pub listed: Option<Membership>,
 }
 
-impl Cluster {
+impl ValidSpec {
     /// Continues from there. No server can dial with TLS while the membership has names that no
     /// certificate proves. Members accept it from their first start, which saves a rollout.
     pub fn resume_take_over(&mut self, progress: Progress) {
@@ -48,14 +48,14 @@ impl Observed {
     /// are renamed.
     pub(crate) fn set_old_servers(
         &mut self,
-        cluster: &Cluster,
+        spec: &ValidSpec,
         set: &OldSet,
         files: &BTreeMap<ServerId, String>,
     ) {
         self.seats = set.seats.clone();
         self.seats.foreign.extend(set.servers.keys());
         self.members.extend(set.servers.clone());
-        let Some(record) = cluster.take_over_record() else {
+        let Some(record) = spec.take_over_record() else {
             return;
         };
         for (id, member) in &mut self.members {
@@ -72,7 +72,7 @@ impl Observed {
         let answers = self.members.values().filter_map(|it| it.answer.as_ref());
         listed.version = answers.filter_map(|it| it.config_version).fold(0, u64::max);
         for answer in self.members.values_mut().flat_map(|it| &mut it.answer) {
-            if cluster.is_mixed() || answer.config_version == Some(0) {
+            if spec.is_mixed() || answer.config_version == Some(0) {
                 answer.config_version = Some(listed.version);
             }
         }

@@ -8,7 +8,7 @@ use super::{Problem, bytes};
 use crate::crd::ZooKeeperEnsembleSpec;
 use crate::crd::access::{ServiceKind, ServiceSettings, ServicesSpec};
 use crate::crd::sharing::OtherClients;
-use crate::wanted::cluster::{CONFINEMENT, OBSERVER_PORT, Outside};
+use crate::wanted::valid_spec::{CONFINEMENT, OBSERVER_PORT, Outside};
 
 /// Checks these fields, and returns what the clients outside need.
 pub(super) fn check(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) -> Outside {

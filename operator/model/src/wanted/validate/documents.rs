@@ -1,11 +1,9 @@
 //! Finds the ensembles in a file, and reads them as `kubectl` does. It checks no field.
 
-use k8s_openapi::api::core::v1::PodTemplateSpec;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy, UserMessageFormatter};
 
-use crate::crd::{GROUP, KIND, spec_schema};
+use crate::crd::{GROUP, KIND};
 
 /// The text of a file: UTF-8, or UTF-16 with a byte order mark. Invalid bytes are replaced, so they
 /// do no harm in a comment.
@@ -25,18 +23,18 @@ pub(super) fn ensembles(text: &str) -> Result<Vec<Value>, String> {
     // Files that were joined may each have a byte order mark.
     let text = text.replace("\n\u{feff}", "\n");
     let text = text.trim_start_matches('\u{feff}');
+    if text.contains('\0') {
+        return Err(
+            "the file has zero bytes, like UTF-16 without a byte order mark; save it as UTF-8"
+                .into(),
+        );
+    }
     let mut all = objects(text)?;
-    let literals = literal_objects(text).filter(|it| it.len() == all.len());
-    let name = json!({"type": "string"});
-    let names = json!({"additionalProperties": name});
-    let metadata = json!({"name": name, "namespace": name, "labels": names, "annotations": names});
-    let metadata = json!({"properties": metadata});
-    for (object, literal) in all.iter_mut().zip(literals.unwrap_or_default()) {
-        for (name, schema) in [("metadata", &metadata), ("spec", spec_schema())] {
-            if let Some(field) = object.get_mut(name) {
-                keep_strings(field, &literal[name], schema);
-            }
-        }
+    if all
+        .iter()
+        .any(|object| is_ensemble(object) && object.to_string().contains('\u{fffd}'))
+    {
+        return Err("a value is not valid UTF-8; save the file as UTF-8".into());
     }
     for object in &mut all {
         normalize(object);
@@ -74,30 +72,10 @@ fn objects(text: &str) -> Result<Vec<Value>, String> {
         non_finite_float_policy: NonFiniteFloatPolicy::AsString,
         with_snippet: false,
     };
-    // Objects of JSON may follow each other without a separator, as jq prints them.
-    let json: Result<Vec<Value>, _> = serde_json::Deserializer::from_str(text)
-        .into_iter()
-        .collect();
-    let documents = match json {
-        Ok(documents) => documents,
-        Err(_) => serde_saphyr::from_str_multiple_with_options::<Value, Vec<Value>>(text, options)
-            .map_err(|error| syntax_error(text, &error))?,
-    };
+    let documents =
+        serde_saphyr::from_str_multiple_with_options::<Value, Vec<Value>>(text, options)
+            .map_err(|error| syntax_error(text, &error))?;
     Ok(documents.iter().flat_map(items).collect())
-}
-
-/// The same objects in YAML 1.2, where such words are strings; `None` if the file is not valid
-/// there.
-fn literal_objects(text: &str) -> Option<Vec<Value>> {
-    let documents = serde_yaml::Deserializer::from_str(text).map(|it| Value::deserialize(it).ok());
-    let documents: Vec<Value> = documents.collect::<Option<_>>()?;
-    Some(
-        documents
-            .iter()
-            .filter(|it| !it.is_null())
-            .flat_map(items)
-            .collect(),
-    )
 }
 
 fn syntax_error(text: &str, error: &serde_saphyr::Error) -> String {
@@ -127,29 +105,6 @@ fn items(document: &Value) -> Vec<Value> {
 fn is_ensemble(object: &Value) -> bool {
     let version = object["apiVersion"].as_str().unwrap_or_default();
     object["kind"] == KIND || (version.starts_with(GROUP) && object["kind"] != "ZooKeeperAccess")
-}
-
-/// Takes the `literal` reading where only a string makes sense, as for the label `backup: no`.
-fn keep_strings(value: &mut Value, literal: &Value, schema: &Value) {
-    let is_template =
-        schema["type"] == "object" && schema["x-kubernetes-preserve-unknown-fields"] == true;
-    if (schema["type"] == "string" || value.is_string()) && literal.is_string()
-        || is_template && PodTemplateSpec::deserialize(&*value).is_err()
-    {
-        return value.clone_from(literal);
-    }
-    if let Value::Object(fields) = value {
-        for (name, field) in fields {
-            let schema = schema["properties"]
-                .get(name)
-                .unwrap_or(&schema["additionalProperties"]);
-            keep_strings(field, &literal[name], schema);
-        }
-    } else if let Value::Array(list) = value {
-        for (at, item) in list.iter_mut().enumerate() {
-            keep_strings(item, &literal[at], &schema["items"]);
-        }
-    }
 }
 
 /// Removes empty fields, and makes `3.0` and `1e+06` whole numbers. Helm prints large numbers in

@@ -1,4 +1,4 @@
-//! Manifest → [`Cluster`], or a list of all problems: which field, what is wrong, what to write
+//! Manifest → [`ValidSpec`], or a list of all problems: which field, what is wrong, what to write
 //! instead. Pure.
 //!
 //! First the text is checked against the CRD's own schema (`schema`), which finds all unknown
@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use k8s_openapi::jiff::SignedDuration;
 use serde_json::Value;
 
 use crate::crd::access::{ServiceKind, ServicesSpec};
@@ -33,7 +34,7 @@ use crate::crd::spec::{RoleStorageSpec, ZooKeeperEnsembleSpec};
 use crate::crd::{API_VERSION, BETA_API_VERSION, KIND, Setting, ZooKeeperEnsemble, spec_schema};
 use crate::membership::SERVER_ID_MAX;
 use crate::membership::ServerId;
-use crate::wanted::cluster::{Cluster, NAME_MAX, RoleSpec, Share};
+use crate::wanted::valid_spec::{NAME_MAX, RoleSpec, Share, ValidSpec};
 
 pub use backup::backup_on_kubernetes;
 pub use config::keys_yaml;
@@ -69,7 +70,7 @@ pub fn parse(text: &str) -> Result<ZooKeeperEnsemble, Vec<Problem>> {
 
 /// Parses and validates all ensembles of a file. If there are several, each problem says whose it
 /// is.
-pub fn validate_all(text: &str) -> Result<Vec<Cluster>, Vec<Problem>> {
+pub fn validate_all(text: &str) -> Result<Vec<ValidSpec>, Vec<Problem>> {
     read_each(text, |value| validate(&typed(value)?))
 }
 
@@ -104,7 +105,7 @@ fn typed(value: Value) -> Result<ZooKeeperEnsemble, Vec<Problem>> {
 }
 
 /// Validates an ensemble and fills in every default.
-pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
+pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<ValidSpec, Vec<Problem>> {
     let mut problems = Vec::new();
     let spec = &ensemble.spec;
     check_counts(spec, &mut problems);
@@ -128,7 +129,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         return Err(problems);
     }
     let metadata = &ensemble.metadata;
-    Ok(Cluster {
+    Ok(ValidSpec {
         name: metadata.name.clone().unwrap_or_default(),
         namespace: metadata
             .namespace
@@ -285,15 +286,16 @@ fn check_memory(path: &str, resources: Option<&ResourceRequirements>, problems: 
 /// Parses a duration such as `90s`, `10m` or `2h`.
 fn duration(path: &str, text: Option<&str>, problems: &mut Vec<Problem>) -> Option<Duration> {
     let text = text?;
-    let seconds = [('s', 1), ('m', 60), ('h', 3600)]
-        .iter()
-        .find_map(|(unit, seconds)| Some(text.strip_suffix(*unit)?.parse::<u64>().ok()? * seconds));
-    if seconds.is_none_or(|seconds| seconds == 0) {
+    let parsed = text
+        .parse::<SignedDuration>()
+        .ok()
+        .filter(|it| it.as_secs() > 0);
+    if parsed.is_none() {
         let message =
             format!("{text:?} is not a duration; write for example \"90s\", \"10m\" or \"2h\"");
         problems.push(Problem::new(path, message));
     }
-    seconds.map(Duration::from_secs)
+    parsed.map(SignedDuration::unsigned_abs)
 }
 
 /// Checks `apiVersion`, `kind` and `metadata.name`, and that there are no unknown fields beside

@@ -150,5 +150,11 @@ fn wrong_type(value: &Value, wanted: &str, path: &str, problems: &mut Vec<Proble
         Value::Object(_) => "a map of fields".to_owned(),
         Value::Bool(_) | Value::Number(_) | Value::String(_) => value.to_string(),
     };
-    problems.push(Problem::new(path, format!("is {found}; expected {wanted}")));
+    // YAML reads `no` and `0123` as other things than words.
+    let fix = match (value, wanted) {
+        (Value::Bool(_) | Value::Number(_), "a string") => ". Put it in quotes",
+        _ => "",
+    };
+    let words = format!("is {found}; expected {wanted}{fix}");
+    problems.push(Problem::new(path, words));
 }

@@ -1,6 +1,7 @@
 //! Validates volume sizes and merges the storage settings of a role.
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use kube_quantity::ParsedQuantity;
 
 use super::Problem;
 use super::metadata::check_annotations;
@@ -73,30 +74,9 @@ pub(super) fn check_size(path: &str, size: &Quantity, problems: &mut Vec<Problem
 
 /// A size in bytes; `None` if it is not a number with a unit.
 pub fn bytes(size: &Quantity) -> Option<f64> {
-    let text = size.0.as_str();
-    let digits = text
-        .find(|c: char| !c.is_ascii_digit() && c != '.')
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let scale = UNITS.iter().find(|(name, _)| *name == unit);
-    let scale = scale.map(|(_, scale)| *scale)?;
-    number.parse::<f64>().ok().map(|number| number * scale)
+    let bytes = ParsedQuantity::try_from(size).ok()?.to_bytes_f64();
+    bytes.filter(|bytes| *bytes >= 0.0)
 }
-
-const UNITS: [(&str, f64); 12] = [
-    ("", 1.0),
-    ("k", 1e3),
-    ("M", 1e6),
-    ("G", 1e9),
-    ("T", 1e12),
-    ("P", 1e15),
-    ("m", 1e-3),
-    ("Ki", 1024.0),
-    ("Mi", 1_048_576.0),
-    ("Gi", 1_073_741_824.0),
-    ("Ti", 1_099_511_627_776.0),
-    ("Pi", 1_125_899_906_842_624.0),
-];
 
 #[cfg(test)]
 mod tests {
@@ -108,6 +88,12 @@ mod tests {
         assert_eq!(size("1Ki"), Some(1024.0));
         assert_eq!(size("1.5k"), Some(1500.0));
         assert_eq!(size("7"), Some(7.0));
+        assert_eq!(size("1e9"), Some(1e9));
+        assert_eq!(size("1Gi"), Some(1_073_741_824.0));
+        assert_eq!(size("1Gb"), None);
+        for odd in ["-1Gi", "nan", "inf", "1e99"] {
+            assert_eq!(size(odd), None, "{odd}");
+        }
         assert_eq!(size("huge"), None);
         assert_eq!(size("1 Gi"), None);
     }

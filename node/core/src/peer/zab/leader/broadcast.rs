@@ -2,8 +2,8 @@
 //! (docs/reference/protocol.md §4.8).
 
 use super::{Leader, Phase};
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effects, Leave, LogCommand, Notice};
-use crate::peer::local::{Context, Local};
 use crate::peer::zab;
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::proto::quorum::{Packet, Proposal};
@@ -30,26 +30,26 @@ impl Leader {
             )));
         }
         if let Some(config) = reconfig(&proposal)? {
-            cx.local.see_config(config, cx.effects);
+            cx.core.see_config(config, cx.effects);
         }
         proposals.propose(proposal.zxid);
         let is_last = proposals.next().is_none();
         if mutant!(LeaderAckBeforeFsync) {
-            proposals.ack(cx.local.my_id, proposal.zxid);
+            proposals.ack(cx.core.my_id, proposal.zxid);
         }
-        cx.local.history.append(proposal.clone(), true);
+        cx.core.history.append(proposal.clone(), true);
         cx.effects.push(LogCommand::Append(proposal.clone()));
         for (link, learner) in self
             .learners
             .iter_mut()
             .filter(|(_, l)| !l.observer && l.forwarding())
         {
-            learner.sent(proposal.zxid, cx.now.after(learner.limit_ms(cx.local)));
+            learner.sent(proposal.zxid, cx.now.after(learner.limit_ms(cx.core)));
             cx.effects.send(*link, Packet::Proposal(proposal.clone()));
         }
         if is_last {
             // The counter is used up, so a new epoch must start.
-            self.resigning_until = Some(cx.now.after(cx.local.timing.resign_ms));
+            self.resigning_until = Some(cx.now.after(cx.core.timing.resign_ms));
         }
         Ok(())
     }
@@ -57,16 +57,16 @@ impl Leader {
     /// Commits, in order, the proposals that have a quorum.
     pub(super) fn commit(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         while let Phase::Broadcast(proposals) = &mut self.phase
-            && let Some(zxid) = proposals.take_committable(&cx.local.configs)
+            && let Some(zxid) = proposals.take_committable(&cx.core.configs)
         {
-            let next = cx.local.history.apply_next().filter(|p| p.zxid == zxid);
+            let next = cx.core.history.apply_next().filter(|p| p.zxid == zxid);
             let Some(proposal) = next else {
                 return Err(Leave::Halt(format!(
                     "{zxid} has a quorum but is not the next to commit"
                 )));
             };
             match reconfig(&proposal)? {
-                Some(config) if cx.local.reconfig_enabled => {
+                Some(config) if cx.core.reconfig_enabled => {
                     self.commit_reconfig(cx, proposal, config)?
                 }
                 _ => {
@@ -82,17 +82,17 @@ impl Leader {
         if self.resigning_until.is_some() && self.outstanding() == 0 {
             return Err(Leave::Resign("handed over".into()));
         }
-        self.hand_over_if_blocked(cx.now, cx.local)
+        self.hand_over_if_blocked(cx.now, cx.core)
     }
 
     /// Hands over if this leader's disk accepts no writes and a transaction was committed that is
     /// not on it: the others are then a quorum without this server. If they are not, no other
     /// server could lead better, and this one goes on serving reads.
-    pub(crate) fn hand_over_if_blocked(&mut self, now: Time, local: &Local) -> Result<(), Leave> {
-        let blocked = local.disk_blocked && self.resigning_until.is_none();
-        if blocked && local.history.applied() > local.history.flushed() {
+    pub(crate) fn hand_over_if_blocked(&mut self, now: Time, core: &PeerCore) -> Result<(), Leave> {
+        let blocked = core.disk_blocked && self.resigning_until.is_none();
+        if blocked && core.history.applied() > core.history.flushed() {
             self.resigns_for_disk = true;
-            return self.resign(now, local);
+            return self.resign(now, core);
         }
         Ok(())
     }
@@ -128,17 +128,17 @@ impl Leader {
         proposal: Proposal,
         config: QuorumConfig,
     ) -> Result<(), Leave> {
-        let addresses = |c: &QuorumConfig| c.member(cx.local.my_id).map(|m| m.addresses.clone());
-        let stays = config.is_voter(cx.local.my_id)
-            && addresses(&config) == addresses(cx.local.configs.committed());
+        let addresses = |c: &QuorumConfig| c.member(cx.core.my_id).map(|m| m.addresses.clone());
+        let stays = config.is_voter(cx.core.my_id)
+            && addresses(&config) == addresses(cx.core.configs.committed());
         let Phase::Broadcast(proposals) = &self.phase else {
             return Ok(());
         };
         let other = proposals.best_voter(&config, proposal.zxid);
         let leader = if stays {
-            cx.local.my_id
+            cx.core.my_id
         } else {
-            other.unwrap_or(cx.local.my_id)
+            other.unwrap_or(cx.core.my_id)
         };
         self.tell_commit(
             || Packet::CommitAndActivate {
@@ -155,13 +155,13 @@ impl Leader {
         for learner in self.learners.values_mut() {
             learner.note_config(&config);
         }
-        cx.local.activate_config(config.into(), cx.effects);
-        if leader != cx.local.my_id {
+        cx.core.activate_config(config.into(), cx.effects);
+        if leader != cx.core.my_id {
             return Err(Leave::Resign(format!(
                 "the new configuration makes {leader} the leader"
             )));
         }
-        self.check_quorum(cx.local)
+        self.check_quorum(cx.core)
     }
 }
 

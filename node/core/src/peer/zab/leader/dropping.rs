@@ -2,8 +2,8 @@
 
 use super::Leader;
 use crate::peer::cause::DropCause;
+use crate::peer::core::Context;
 use crate::peer::effect::{Effect, Leave, LinkId};
-use crate::peer::local::Context;
 use crate::proto::quorum::{LearnerInfo, PROTOCOL_VERSION};
 use crate::zxid::{Epoch, ServerId};
 
@@ -19,18 +19,20 @@ impl Leader {
         // With the history, this learner would get a configuration that may not be committed,
         // without knowing the committed one before it. Drop it for now: the next election tells it.
         let is_behind = !self.is_established()
-            && cx.local.configs.proposed().is_some()
-            && info.config_version < cx.local.configs.committed().version;
+            && cx.core.configs.proposed().is_some()
+            && info.config_version < cx.core.configs.committed().version;
         if info.protocol < PROTOCOL_VERSION {
             Some(DropCause::Protocol)
-        } else if cx.local.is_behind_list_of(info, cx.effects) || is_behind {
+        } else if info.feature_level().is_below_floor() {
+            Some(DropCause::TooOld)
+        } else if cx.core.is_behind_list_of(info, cx.effects) || is_behind {
             Some(DropCause::OtherMembership)
         } else if self.must_wait(cx, info.id, observer) {
             Some(DropCause::Reconfiguring)
-        } else if info.id == cx.local.my_id {
+        } else if info.id == cx.core.my_id {
             Some(DropCause::SameId)
         } else {
-            cx.local
+            cx.core
                 .is_far_behind(accepted)
                 .then_some(DropCause::EpochAhead)
         }
@@ -41,13 +43,10 @@ impl Leader {
         let late = self.unidentified.iter().filter(|(_, at)| **at <= cx.now);
         let mut overdue = Vec::from_iter(late.map(|(link, _)| (*link, DropCause::Silent)));
         for (link, learner) in &self.learners {
-            if learner.silent_at <= cx.now || learner.is_mute(cx.now, cx.local) {
+            if learner.silent_at <= cx.now || learner.is_mute(cx.now, cx.core) {
                 overdue.push((*link, DropCause::Silent));
-            } else if learner.gives_up_at(cx.local.history.applied()) <= cx.now {
-                overdue.push((
-                    *link,
-                    learner.cause_of_missing_ack(cx.now, &cx.local.timing),
-                ));
+            } else if learner.gives_up_at(cx.core.history.applied()) <= cx.now {
+                overdue.push((*link, learner.cause_of_missing_ack(cx.now, &cx.core.timing)));
             }
         }
         let mut overdue = overdue.into_iter();
@@ -73,6 +72,6 @@ impl Leader {
     ) -> Result<(), Leave> {
         cx.effects.push(Effect::Dropped { learner, cause });
         cx.effects.push(Effect::CloseLink(link));
-        self.link_down(cx.local, link)
+        self.link_down(cx.core, link)
     }
 }

@@ -4,8 +4,8 @@
 use super::{Leader, Phase};
 use crate::limits;
 use crate::peer::cause::LeaveCause;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, Leave, LinkId, Notice, RoleInfo};
-use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState, LogCheck};
 use crate::peer::zab::proposals::Proposals;
 use crate::peer::zab::snapshot_queue::SnapshotSlots;
@@ -20,11 +20,11 @@ impl Leader {
     pub(super) fn advance(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         loop {
             match self.phase {
-                Phase::Discovery if self.has_promises(cx.local, |_| true) => {
+                Phase::Discovery if self.has_promises(cx.core, |_| true) => {
                     self.fix_epoch(cx);
                 }
                 Phase::AwaitingEpochAcks
-                    if self.has_promises(cx.local, |state| {
+                    if self.has_promises(cx.core, |state| {
                         matches!(
                             state,
                             LearnerState::AwaitingEpochQuorum { promised: true, .. }
@@ -43,13 +43,13 @@ impl Leader {
                     self.phase = Phase::AwaitingOwnDisk;
                 }
                 Phase::AwaitingOwnDisk
-                    if cx.local.history.is_durable() || mutant!(LeaderEpochBeforeHistory) =>
+                    if cx.core.history.is_durable() || mutant!(LeaderEpochBeforeHistory) =>
                 {
                     self.open_epoch(cx)
                 }
                 Phase::Synchronization
-                    if cx.local.configs.is_quorum(
-                        self.voters(cx.local, |state| state == LearnerState::AwaitingActivation),
+                    if cx.core.configs.is_quorum(
+                        self.voters(cx.core, |state| state == LearnerState::AwaitingActivation),
                     ) =>
                 {
                     return self.activate(cx);
@@ -59,10 +59,10 @@ impl Leader {
         }
     }
 
-    fn has_promises(&self, local: &Local, has: impl Fn(LearnerState) -> bool) -> bool {
-        let promising = self.promising(local, has);
-        local.configs.is_quorum(&promising)
-            || mutant!(EpochOldQuorum) && is_quorum([&**local.configs.committed()], promising)
+    fn has_promises(&self, core: &PeerCore, has: impl Fn(LearnerState) -> bool) -> bool {
+        let promising = self.promising(core, has);
+        core.configs.is_quorum(&promising)
+            || mutant!(EpochOldQuorum) && is_quorum([&**core.configs.committed()], promising)
     }
 
     /// Like [`voters`](Self::voters), but for promises. It also counts servers that get their vote
@@ -70,11 +70,11 @@ impl Leader {
     /// acknowledged nothing so far, and learn of it with NEWLEADER.
     fn promising(
         &self,
-        local: &Local,
+        core: &PeerCore,
         has: impl Fn(LearnerState) -> bool,
     ) -> impl Fn(ServerId) -> bool {
-        let joins = |l: &LearnerLink| !local.configs.committed().is_voter(l.id);
-        let me = local.my_id;
+        let joins = |l: &LearnerLink| !core.configs.committed().is_voter(l.id);
+        let me = core.my_id;
         let learners = self.learners.values();
         let ids: Vec<ServerId> = learners
             .filter(|l| (!l.observer || joins(l)) && has(l.state))
@@ -100,41 +100,38 @@ impl Leader {
             );
             !(awaits_promises && is_late)
         };
-        let has_enough = cx
-            .local
-            .configs
-            .is_quorum(self.promising(cx.local, may_help));
+        let has_enough = cx.core.configs.is_quorum(self.promising(cx.core, may_help));
         if has_enough || matches!(self.phase, Phase::Discovery) {
             self.deserted_since = None;
             return false;
         }
         let since = *self.deserted_since.get_or_insert(cx.now);
-        since.after(cx.local.connect_ms()) <= cx.now
+        since.after(cx.core.connect_ms()) <= cx.now
     }
 
     /// Chooses the new epoch once a quorum is connected: greater than any that a voter has
     /// promised, and than the configuration's.
     fn fix_epoch(&mut self, cx: &mut Context<'_>) {
         let voters = self.learners.values();
-        let voters = voters.filter(|l| cx.local.configs.is_voter(l.id));
+        let voters = voters.filter(|l| cx.core.configs.is_voter(l.id));
         let accepted = voters.filter_map(|l| match l.state {
             LearnerState::AwaitingEpoch { accepted } => Some(accepted),
             _ => None,
         });
-        let known = cx.local.epochs.accepted.max(cx.local.epochs.late_promise);
-        let newest = accepted.fold(known.max(cx.local.options.standby.floor()), Epoch::max);
+        let known = cx.core.epochs.accepted.max(cx.core.epochs.late_promise);
+        let newest = accepted.fold(known.max(cx.core.options.standby.floor()), Epoch::max);
         // The configuration may be newer than the data, if those were deleted or restored. Its
         // version is a zxid, and that of the next one must be greater.
-        let of_config = cx.local.configs.last_seen().version.epoch();
+        let of_config = cx.core.configs.last_seen().version.epoch();
         let newest = newest.max(of_config.min(Epoch(newest.0 + limits::EPOCHS_AHEAD)));
-        let epoch = match cx.local.is_standalone() {
-            true => cx.local.epochs.accepted,
+        let epoch = match cx.core.is_standalone() {
+            true => cx.core.epochs.accepted,
             false => newest.next(),
         };
-        cx.local.epochs.accepted = epoch;
+        cx.core.epochs.accepted = epoch;
         for (link, learner) in &mut self.learners {
             learner.state = LearnerState::AwaitingAckEpoch;
-            let leader = learner.answer;
+            let leader = learner.feature_level.answer();
             cx.effects.send(*link, Packet::LeaderInfo { epoch, leader });
         }
         // After the packets, so that all servers flush their promises at the same time. This one is
@@ -142,21 +139,21 @@ impl Leader {
         // the others' promises of this epoch do not count a second time.
         cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
         self.phase = Phase::AwaitingEpochAcks;
-        self.establish_by = cx.now.after(cx.local.timing.init_ms());
+        self.establish_by = cx.now.after(cx.core.timing.init_ms());
     }
 
     /// Opens the epoch once a quorum has promised to follow it: no other server can lead an older
     /// one any more. The leader's own history becomes the start of the new epoch.
     fn open_epoch(&mut self, cx: &mut Context<'_>) {
-        if !cx.local.is_standalone() {
-            cx.local.epochs.current = cx.local.epochs.accepted;
+        if !cx.core.is_standalone() {
+            cx.core.epochs.current = cx.core.epochs.accepted;
         }
-        if cx.local.configs.last_seen().version == Zxid::ZERO {
-            cx.local.see_config(
-                cx.local
+        if cx.core.configs.last_seen().version == Zxid::ZERO {
+            cx.core.see_config(
+                cx.core
                     .configs
                     .committed()
-                    .with_version(cx.local.epochs.current.start()),
+                    .with_version(cx.core.epochs.current.start()),
                 cx.effects,
             );
         }
@@ -164,9 +161,9 @@ impl Leader {
         self.synchronize_waiting(cx);
         // After the packets again, as in Apache. A leader that crashes in between is like a
         // follower that has not got NEWLEADER yet.
-        if !cx.local.is_standalone() {
+        if !cx.core.is_standalone() {
             cx.effects
-                .push(Effect::SaveCurrentEpoch(cx.local.epochs.current));
+                .push(Effect::SaveCurrentEpoch(cx.core.epochs.current));
         }
     }
 
@@ -180,20 +177,20 @@ impl Leader {
     /// A standby always waits until then. Our history may yet be lost, and it would refuse all
     /// later leaders for lacking that.
     pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
-        let last = cx.local.history.last();
-        let is_ready = self.is_established() || cx.local.history.applied() == last;
+        let last = cx.core.history.last();
+        let is_ready = self.is_established() || cx.core.history.applied() == last;
         let takes_all = self.is_established() || mutant!(StandbyGetsProposals);
         let waiting: Vec<(LinkId, Zxid)> = self
             .learners
             .iter()
-            .filter(|(_, l)| takes_all || !l.may_be_standby(&cx.local.configs))
+            .filter(|(_, l)| takes_all || !l.may_be_standby(&cx.core.configs))
             .filter_map(|(link, l)| match l.state {
                 LearnerState::AwaitingEpochQuorum {
                     last_zxid,
                     promised,
                 } => {
                     let is_due = is_ready || promised || !l.keeps_log || last_zxid <= last;
-                    let is_overdue = l.asked_at.after(cx.local.timing.connect_ms) <= cx.now;
+                    let is_overdue = l.asked_at.after(cx.core.timing.connect_ms) <= cx.now;
                     (is_due || is_overdue).then_some((*link, last_zxid))
                 }
                 _ => None,
@@ -225,7 +222,7 @@ impl Leader {
         let Some(learner) = self.learners.get_mut(&link) else {
             return;
         };
-        let history = &cx.local.history;
+        let history = &cx.core.history;
         // Until the leader is established, its whole history counts as committed: the epoch starts
         // with it.
         let committed = if matches!(self.phase, Phase::Broadcast(_)) {
@@ -236,14 +233,14 @@ impl Leader {
         if !slots.admit(cx, (link, learner), (last_zxid, committed)) {
             return;
         }
-        let give_up_at = cx.now.after(cx.local.timing.init_ms());
+        let give_up_at = cx.now.after(cx.core.timing.init_ms());
         send_history(cx, link, learner, last_zxid, committed, give_up_at);
         // Likewise, the last seen configuration takes effect when the leader is established. A
         // later one must be committed first.
         let config = if matches!(self.phase, Phase::Broadcast(_)) {
-            cx.local.configs.committed()
+            cx.core.configs.committed()
         } else {
-            cx.local.configs.last_seen()
+            cx.core.configs.last_seen()
         };
         let config = config.clone();
         send_new_leader(cx, link, learner, &config);
@@ -252,14 +249,14 @@ impl Leader {
     /// Establishes the leader once a quorum has its history: all of it is committed, and new
     /// proposals are accepted.
     fn activate(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
-        while let Some(proposal) = cx.local.history.apply_next() {
+        while let Some(proposal) = cx.core.history.apply_next() {
             cx.effects.push(Notice::Commit(proposal));
         }
-        let start = cx.local.epochs.current.start().max(cx.local.history.last());
-        self.phase = Phase::Broadcast(Proposals::new(start, cx.local.last_counter));
-        self.ping_at = cx.now.after(cx.local.timing.beat_ms());
-        cx.local.elections.vote.peer_epoch = cx.local.epochs.current;
-        cx.local.activate_last_seen_config(cx.effects);
+        let start = cx.core.epochs.current.start().max(cx.core.history.last());
+        self.phase = Phase::Broadcast(Proposals::new(start, cx.core.last_counter));
+        self.ping_at = cx.now.after(cx.core.timing.beat_ms());
+        cx.core.elections.vote.peer_epoch = cx.core.epochs.current;
+        cx.core.activate_last_seen_config(cx.effects);
         let links: Vec<LinkId> = self
             .learners
             .iter()
@@ -272,14 +269,14 @@ impl Leader {
         self.synchronize_waiting(cx);
         cx.effects.push(Effect::RoleChanged(RoleInfo {
             state: PeerState::Leading,
-            epoch: cx.local.epochs.current,
-            leader: Some(cx.local.my_id),
+            epoch: cx.core.epochs.current,
+            leader: Some(cx.core.my_id),
             why: "a quorum has the history".into(),
         }));
         cx.effects.push(Notice::Serve {
             records_moves: true,
         });
-        if !cx.local.may_stand() {
+        if !cx.core.may_stand() {
             return Err(Leave::look(
                 LeaveCause::NewRole,
                 "the new configuration does not let this server lead",

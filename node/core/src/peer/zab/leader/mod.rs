@@ -13,12 +13,11 @@ use std::collections::BTreeMap;
 use super::learner_link::{LearnerLink, LearnerState};
 use super::proposals::Proposals;
 use super::sync::shared_end;
-use crate::earlier;
 use crate::peer::cause::{DropCause, LeaveCause};
+use crate::peer::core::history_state::NO_HISTORY;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason};
-use crate::peer::local::history_state::NO_HISTORY;
-use crate::peer::local::{Context, Local};
-use crate::proto::feature_level::{Extension, FeatureLevel};
+use crate::proto::feature_level::FeatureLevel;
 
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
@@ -80,7 +79,7 @@ impl Leader {
             unidentified: BTreeMap::new(),
             learners: BTreeMap::new(),
             turned_away: BTreeMap::new(),
-            establish_by: cx.now.after(cx.local.discovery_ms()),
+            establish_by: cx.now.after(cx.core.discovery_ms()),
             deserted_since: None,
             ping_at: cx.now,
             round: 0,
@@ -141,14 +140,14 @@ impl Leader {
     pub(crate) fn takes_late_syncs(&self, link: LinkId) -> bool {
         self.learners
             .get(&link)
-            .is_some_and(|l| l.feature_level.has(Extension::ConfirmedAnswers))
+            .is_some_and(|l| l.feature_level.is_extended())
     }
 
-    pub(crate) fn next_deadline(&self, now: Time, local: &Local) -> Time {
-        let committed = local.history.applied();
+    pub(crate) fn next_deadline(&self, now: Time, core: &PeerCore) -> Time {
+        let committed = core.history.applied();
         let learners = self.learners.values().map(|l| l.gives_up_at(committed));
         let own = if self.is_established() {
-            let silences = self.followers().map(|l| l.silence.ends_at(&local.timing));
+            let silences = self.followers().map(|l| l.silence.ends_at(&core.timing));
             silences
                 .filter(|at| now < *at)
                 .fold(self.ping_at, Time::min)
@@ -168,33 +167,33 @@ impl Leader {
     }
 
     /// Until this time, certainly no other server leads, because a quorum was heard recently.
-    pub(crate) fn fresh_until(&self, local: &Local) -> Time {
-        self.by_quorum(local, |l| l.silence.fresh_until(&local.timing))
+    pub(crate) fn fresh_until(&self, core: &PeerCore) -> Time {
+        self.by_quorum(core, |l| l.silence.fresh_until(&core.timing))
     }
 
     /// Up to this time, a quorum has reported the sessions that were active.
-    pub(crate) fn sessions_known_until(&self, local: &Local) -> Time {
-        self.by_quorum(local, |l| l.silence.last_beat())
+    pub(crate) fn sessions_known_until(&self, core: &PeerCore) -> Time {
+        self.by_quorum(core, |l| l.silence.last_beat())
     }
 
     /// The latest time that `until` has reached on a quorum. This server always counts.
-    fn by_quorum(&self, local: &Local, until: impl Fn(&LearnerLink) -> Time) -> Time {
+    fn by_quorum(&self, core: &PeerCore, until: impl Fn(&LearnerLink) -> Time) -> Time {
         let mut known: Vec<(Time, ServerId)> = self.followers().map(|l| (until(l), l.id)).collect();
         known.sort_unstable();
-        let me = local.my_id;
-        if local.configs.is_quorum(|id| id == me) {
+        let me = core.my_id;
+        if core.configs.is_quorum(|id| id == me) {
             return Time(u64::MAX);
         }
         let fresh = |at: Time| {
             let has = |id: ServerId| known.iter().any(|(until, who)| *who == id && *until >= at);
-            local.configs.is_quorum(|id| id == me || has(id))
+            core.configs.is_quorum(|id| id == me || has(id))
         };
         let latest = known.iter().rev().map(|(until, _)| *until);
         latest.into_iter().find(|at| fresh(*at)).unwrap_or(Time(0))
     }
 
     /// This process was suspended for `ms`.
-    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, local: &Local) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, core: &PeerCore) {
         // Do not extend the deadline once others have promised. A server that has lost its disk
         // waits only this long before it may promise again.
         if matches!(self.phase, Phase::Discovery) {
@@ -203,7 +202,7 @@ impl Leader {
         // Most ticks are a millisecond late, so this wait must not begin again.
         self.deserted_since = self.deserted_since.map(|since| since.after(ms));
         for learner in self.learners.values_mut() {
-            learner.extend_deadlines(now, ms, local);
+            learner.extend_deadlines(now, ms, core);
         }
         for at in self.unidentified.values_mut() {
             *at = at.after(ms);
@@ -212,18 +211,18 @@ impl Leader {
 
     /// Another server can be reached again. If this one waits for followers after many setbacks, it
     /// does so no longer than after none: the others may find a better leader now.
-    pub(crate) fn hurry(&mut self, now: Time, local: &Local) {
+    pub(crate) fn hurry(&mut self, now: Time, core: &PeerCore) {
         if matches!(self.phase, Phase::Discovery) {
-            self.establish_by = self.establish_by.min(now.after(local.discovery_ms()));
+            self.establish_by = self.establish_by.min(now.after(core.discovery_ms()));
         }
     }
 
-    pub(crate) fn link_up(&mut self, now: Time, local: &Local, link: LinkId) {
+    pub(crate) fn link_up(&mut self, now: Time, core: &PeerCore, link: LinkId) {
         self.unidentified
-            .insert(link, now.after(local.timing.init_ms()));
+            .insert(link, now.after(core.timing.init_ms()));
     }
 
-    pub(crate) fn link_down(&mut self, local: &Local, link: LinkId) -> Result<(), Leave> {
+    pub(crate) fn link_down(&mut self, core: &PeerCore, link: LinkId) -> Result<(), Leave> {
         self.unidentified.remove(&link);
         let Some(learner) = self.learners.remove(&link) else {
             return Ok(());
@@ -231,7 +230,7 @@ impl Leader {
         if let Phase::Broadcast(proposals) = &mut self.phase {
             proposals.forget(learner.id);
         }
-        self.check_quorum(local)
+        self.check_quorum(core)
     }
 
     /// Closes all connections at the end of the role.
@@ -248,7 +247,7 @@ impl Leader {
     }
 
     pub(crate) fn tick(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
-        self.renew_lease(cx.now, cx.local);
+        self.renew_lease(cx.now, cx.core);
         if self.resigning_until.is_some_and(|at| at <= cx.now) {
             return Err(Leave::Resign(
                 "handed over before all proposals were committed".into(),
@@ -261,24 +260,24 @@ impl Leader {
             ));
         }
         self.drop_overdue(cx)?;
-        self.check_hearing(cx.now, cx.local)?;
+        self.check_hearing(cx.now, cx.core)?;
         if matches!(self.phase, Phase::Synchronization | Phase::Broadcast(_)) {
             self.synchronize_waiting(cx);
         }
         if self.ping_at <= cx.now {
-            self.ping_at = cx.now.after(cx.local.timing.beat_ms());
+            self.ping_at = cx.now.after(cx.core.timing.beat_ms());
             self.ping(cx);
         }
         Ok(())
     }
 
     /// Stops accepting proposals, and steps down when the outstanding ones are committed.
-    pub(crate) fn resign(&mut self, now: Time, local: &Local) -> Result<(), Leave> {
+    pub(crate) fn resign(&mut self, now: Time, core: &PeerCore) -> Result<(), Leave> {
         if self.outstanding() == 0 {
             return Err(Leave::Resign("handed over".into()));
         }
         self.resigning_until
-            .get_or_insert(now.after(local.timing.resign_ms));
+            .get_or_insert(now.after(core.timing.resign_ms));
         Ok(())
     }
 
@@ -307,12 +306,12 @@ impl Leader {
         // A client's request may have been queued for a long time. It counted as a sign of life
         // when it arrived.
         if !packet.is_of_client() {
-            learner.silent_at = cx.now.after(learner.limit_ms(cx.local));
+            learner.silent_at = cx.now.after(learner.limit_ms(cx.core));
             learner.silence.heard(cx.now);
         }
         let is_first_report = learner.is_first_report_next();
         if let Packet::Ping { .. } = packet {
-            learner.answered_ping(cx.now, &cx.local.timing);
+            learner.answered_ping(cx.now, &cx.core.timing);
         }
         match packet {
             Packet::AckEpoch {
@@ -338,7 +337,7 @@ impl Leader {
             }
             // Only a learner that serves has clients. Their requests go to the member directly.
             Packet::Revalidate(session, route) if learner.state == LearnerState::Active => {
-                learner.note_revalidation(session.session, cx.local);
+                learner.note_revalidation(session.session, cx.core);
                 cx.effects.push(Notice::LearnerRevalidate {
                     link,
                     session,
@@ -352,9 +351,9 @@ impl Leader {
 
     /// A learner is alive. Its answers to pings may wait behind a snapshot, or behind the requests
     /// of its clients.
-    pub(crate) fn sign_of_life(&mut self, now: Time, local: &Local, link: LinkId) {
+    pub(crate) fn sign_of_life(&mut self, now: Time, core: &PeerCore, link: LinkId) {
         if let Some(learner) = self.learners.get_mut(&link) {
-            learner.silent_at = now.after(learner.limit_ms(local));
+            learner.silent_at = now.after(learner.limit_ms(core));
             if learner.state == LearnerState::Active {
                 learner.silence.held_up(now);
             }
@@ -370,7 +369,7 @@ impl Leader {
     /// More of this server's own history is on disk.
     pub(crate) fn flushed(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         if let Phase::Broadcast(proposals) = &mut self.phase {
-            proposals.ack(cx.local.my_id, cx.local.history.flushed());
+            proposals.ack(cx.core.my_id, cx.core.history.flushed());
             return self.commit(cx);
         }
         self.advance(cx)
@@ -399,23 +398,23 @@ impl Leader {
         let state = if matches!(self.phase, Phase::Discovery) {
             LearnerState::AwaitingEpoch { accepted }
         } else {
-            let (epoch, leader) = (cx.local.epochs.accepted, earlier::answer(info));
+            let (epoch, leader) = (cx.core.epochs.accepted, info.feature_level().answer());
             cx.effects.send(link, Packet::LeaderInfo { epoch, leader });
             LearnerState::AwaitingAckEpoch
         };
         if !matches!(self.phase, Phase::Discovery)
-            && cx.local.configs.is_voter(info.id)
-            && accepted > cx.local.epochs.accepted
+            && cx.core.configs.is_voter(info.id)
+            && accepted > cx.core.epochs.accepted
         {
             // It has promised a later epoch to a leader that was never established, so it can never
             // follow this one. Start a newer epoch.
-            cx.local.epochs.late_promise = cx.local.epochs.late_promise.max(accepted);
+            cx.core.epochs.late_promise = cx.core.epochs.late_promise.max(accepted);
             return Err(Leave::Look(
                 LeaveCause::LaterEpoch,
                 format!("voter {} has promised epoch {accepted}", info.id),
             ));
         }
-        let silent_at = cx.now.after(cx.local.timing.init_ms());
+        let silent_at = cx.now.after(cx.core.timing.init_ms());
         self.learners.insert(
             link,
             LearnerLink::new(info, observer, state, (cx.now, silent_at)),
@@ -435,7 +434,7 @@ impl Leader {
             Phase::AwaitingEpochAcks | Phase::AwaitingOwnDisk
         );
         let more_recent =
-            |epoch| (epoch, last_zxid) > (cx.local.epochs.current, cx.local.history.last());
+            |epoch| (epoch, last_zxid) > (cx.core.epochs.current, cx.core.history.last());
         let refused = counting && current_epoch.is_some_and(more_recent);
         let Some(learner) = self.learners.get_mut(&link) else {
             return Ok(());
@@ -447,10 +446,10 @@ impl Leader {
             return self.drop_link(cx, link, DropCause::HistoryAhead);
         }
         let promised = counting && current_epoch.is_some() && last_zxid != NO_HISTORY;
-        let last_zxid = shared_end(last_zxid, current_epoch, last_txn, &cx.local.history);
+        let last_zxid = shared_end(last_zxid, current_epoch, last_txn, &cx.core.history);
         learner.last_txn = last_txn;
         // Its limit follows this packet, unless it has none any more.
-        cx.local.tree_limits.remove(&learner.id);
+        cx.core.tree_limits.remove(&learner.id);
         learner.state = LearnerState::AwaitingEpochQuorum {
             last_zxid,
             promised,
@@ -467,12 +466,12 @@ impl Leader {
             return Ok(());
         };
         if learner.state == LearnerState::AwaitingNewLeaderAck {
-            if mutant!(Zk4685) && zxid != cx.local.epochs.current.start() {
+            if mutant!(Zk4685) && zxid != cx.core.epochs.current.start() {
                 let why = format!("learner {} sent the ack of {zxid} first", learner.id);
                 return Err(Leave::protocol(why));
             }
-            if zxid != cx.local.epochs.current.start() {
-                if zxid > cx.local.history.last() {
+            if zxid != cx.core.epochs.current.start() {
+                if zxid > cx.core.history.last() {
                     return self.drop_link(cx, link, DropCause::Protocol);
                 }
                 // Apache's followers may ack a proposal before NEWLEADER. Remember that ack and
@@ -498,7 +497,7 @@ impl Leader {
             return Ok(());
         }
         let id = learner.id;
-        if zxid > cx.local.history.last() {
+        if zxid > cx.core.history.last() {
             return self.drop_link(cx, link, DropCause::Protocol);
         }
         let Phase::Broadcast(proposals) = &mut self.phase else {
@@ -511,10 +510,10 @@ impl Leader {
     /// A predicate that is true for this server and for each follower whose state satisfies `has`.
     fn voters(
         &self,
-        local: &Local,
+        core: &PeerCore,
         has: impl Fn(LearnerState) -> bool,
     ) -> impl Fn(ServerId) -> bool {
-        let me = local.my_id;
+        let me = core.my_id;
         let ids: Vec<ServerId> = self
             .learners
             .values()
@@ -526,11 +525,11 @@ impl Leader {
 
     fn activate_learner(&mut self, cx: &mut Context<'_>, link: LinkId) {
         if let Some(learner) = self.learners.get_mut(&link) {
-            learner.activate(cx.now, &cx.local.timing);
-            learner.note_config(cx.local.configs.committed());
+            learner.activate(cx.now, &cx.core.timing);
+            learner.note_config(cx.core.configs.committed());
             cx.effects.send(link, Packet::UpToDate);
             // Ask at once which clients it has kept.
-            if learner.feature_level.has(Extension::Leases) {
+            if learner.feature_level.is_extended() {
                 self.ping_some(cx, |other| other == link);
             }
         }
@@ -538,15 +537,15 @@ impl Leader {
 
     /// Steps down if this leader no longer hears a quorum. It cannot commit then, even if the
     /// others still hear it, and need not wait for the connections to break.
-    fn check_hearing(&self, now: Time, local: &Local) -> Result<(), Leave> {
+    fn check_hearing(&self, now: Time, core: &PeerCore) -> Result<(), Leave> {
         let is_heard = |id: ServerId| {
             let mut followers = self.followers();
-            followers.any(|l| l.id == id && now < l.silence.ends_at(&local.timing))
+            followers.any(|l| l.id == id && now < l.silence.ends_at(&core.timing))
         };
         if self.is_established()
-            && !local
+            && !core
                 .configs
-                .is_quorum(|id| id == local.my_id || is_heard(id))
+                .is_quorum(|id| id == core.my_id || is_heard(id))
         {
             return Err(Leave::look(LeaveCause::LostQuorum, "hears no quorum"));
         }
@@ -555,11 +554,11 @@ impl Leader {
 
     /// Steps down if no quorum is connected. This leader cannot commit then, and another may lead
     /// already.
-    fn check_quorum(&self, local: &Local) -> Result<(), Leave> {
+    fn check_quorum(&self, core: &PeerCore) -> Result<(), Leave> {
         if self.is_established()
-            && !local
+            && !core
                 .configs
-                .is_quorum(self.voters(local, |state| state == LearnerState::Active))
+                .is_quorum(self.voters(core, |state| state == LearnerState::Active))
         {
             return Err(Leave::look(LeaveCause::LostQuorum, "lost the quorum"));
         }

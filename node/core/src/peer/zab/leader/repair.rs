@@ -21,10 +21,9 @@ use std::collections::BTreeMap;
 use super::Leader;
 use crate::limits;
 use crate::peer::cause::DropCause;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Digests, Effect, Leave, LinkId, Notice, Provenance};
-use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{Health, Packet};
 use crate::zxid::{ServerId, Time, Zxid};
 
@@ -96,7 +95,7 @@ impl Leader {
     ) -> Result<(), Leave> {
         match health {
             Health::TreeLimit(bytes) => cx
-                .local
+                .core
                 .tree_limits
                 .extend(self.learner_of(link).map(|id| (id, bytes))),
             Health::Mismatch => self.ask_for_digests(cx),
@@ -129,13 +128,13 @@ impl Leader {
             return Ok(());
         };
         let zxid = poll.zxid;
-        let has_disk = cx.local.history.is_durable_to(zxid) && !cx.local.disk_blocked;
+        let has_disk = cx.core.history.is_durable_to(zxid) && !cx.core.disk_blocked;
         let noted = digests.noted.filter(|(at, _)| *at == zxid && has_disk);
         poll.own.digest = noted.map(|(_, digest)| digest);
         poll.own.provenance = digests.provenance;
         let Some(odd) = self
-            .odd_one(cx.now, cx.local)
-            .filter(|_| self.may_repair(cx.now, cx.local))
+            .odd_one(cx.now, cx.core)
+            .filter(|_| self.may_repair(cx.now, cx.core))
         else {
             return Ok(());
         };
@@ -160,14 +159,14 @@ impl Leader {
             .poll
             .as_ref()
             .is_some_and(|it| cx.now < it.until);
-        if is_open || !self.may_repair(cx.now, cx.local) {
+        if is_open || !self.may_repair(cx.now, cx.core) {
             return;
         }
         self.name_tie(cx);
-        let zxid = cx.local.history.applied();
+        let zxid = cx.core.history.applied();
         self.repairs.poll = Some(Poll {
             zxid,
-            until: cx.now.after(cx.local.timing.sync_ms()),
+            until: cx.now.after(cx.core.timing.sync_ms()),
             own: Answer::default(),
             answers: BTreeMap::new(),
         });
@@ -185,7 +184,7 @@ impl Leader {
     /// Logs who agrees with whom, if the last digest poll has found a difference and has ended
     /// without a repair.
     fn name_tie(&self, cx: &mut Context<'_>) {
-        let mut trees = self.trees(cx.now, cx.local);
+        let mut trees = self.trees(cx.now, cx.core);
         trees.sort_by_key(|it| it.id);
         let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
         for tree in trees {
@@ -202,14 +201,14 @@ impl Leader {
             "the servers have different trees: {}. No repair is certain to be safe, so nothing is discarded. See the runbook ZooKeeperDigestMismatch",
             groups.join(" against ")
         );
-        cx.local.warn(cx.local.my_id, line, cx.effects);
+        cx.core.warn(cx.core.my_id, line, cx.effects);
     }
 
     /// True if all learners can take part, and nothing else is going on: no change of the leader or
     /// the membership, and no other repair.
-    fn may_repair(&self, now: Time, local: &Local) -> bool {
+    fn may_repair(&self, now: Time, core: &PeerCore) -> bool {
         let is_in_place = |l: &LearnerLink| {
-            l.state == LearnerState::Active && !(l.observer && local.configs.is_voter(l.id))
+            l.state == LearnerState::Active && !(l.observer && core.configs.is_voter(l.id))
         };
         let is_over = |(id, (at, _)): (&ServerId, &(Time, Zxid))| match self
             .learners
@@ -217,33 +216,32 @@ impl Leader {
             .find(|l| l.id == *id)
         {
             Some(learner) => is_in_place(learner),
-            None => at.after(local.timing.init_ms()) <= now,
+            None => at.after(core.timing.init_ms()) <= now,
         };
         // Until the first write, the same tree can also go by the start of the epoch.
         self.next_zxid()
-            .is_some_and(|next| next.epoch() == local.history.applied().epoch())
-            && !local.is_stopping
-            && local.configs.proposed().is_none()
+            .is_some_and(|next| next.epoch() == core.history.applied().epoch())
+            && !core.is_stopping
+            && core.configs.proposed().is_none()
             && self.repairs.ordered.iter().all(is_over)
             && self.learners.values().all(|l| {
-                l.feature_level.has(Extension::Witnesses)
-                    && (is_in_place(l) || !local.configs.is_voter(l.id))
+                l.feature_level.is_extended() && (is_in_place(l) || !core.configs.is_voter(l.id))
             })
     }
 
     /// The trees in the last digest poll whose servers are still there. This server's is the first.
-    fn trees(&self, now: Time, local: &Local) -> Vec<Tree<'_>> {
+    fn trees(&self, now: Time, core: &PeerCore) -> Vec<Tree<'_>> {
         let Some(poll) = &self.repairs.poll else {
             return Vec::new();
         };
         let own = Tree {
-            id: local.my_id,
+            id: core.my_id,
             answer: &poll.own,
             carries_quorum: true,
         };
         let others = poll.answers.iter().filter_map(|(link, answer)| {
             let learner = self.learners.get(link)?;
-            let is_heard = now < learner.silence.fresh_until(&local.timing);
+            let is_heard = now < learner.silence.fresh_until(&core.timing);
             Some(Tree {
                 id: learner.id,
                 answer,
@@ -256,9 +254,9 @@ impl Leader {
 
     /// A server that differs from a quorum of witnesses. Any other than this one is repaired only
     /// if this one has their tree, because that is what it would get.
-    fn odd_one(&self, now: Time, local: &Local) -> Option<ServerId> {
-        let trees = self.trees(now, local);
-        let (own, others) = trees.split_first().filter(|it| it.0.id == local.my_id)?;
+    fn odd_one(&self, now: Time, core: &PeerCore) -> Option<ServerId> {
+        let trees = self.trees(now, core);
+        let (own, others) = trees.split_first().filter(|it| it.0.id == core.my_id)?;
         let is_outvoted = |odd: &Tree<'_>, by: &Tree<'_>| {
             let witnesses = Vec::from_iter(trees.iter().filter(|it| {
                 it.answer.digest == by.answer.digest && it.answer.is_witness_against(odd.answer)
@@ -267,7 +265,7 @@ impl Leader {
             // The only voter is a quorum, but its word is no better than its observer's.
             odd.answer.digest != by.answer.digest
                 && (witnesses.len() > 1 || mutant!(OneWitnessRepairs))
-                && local.configs.is_quorum(carries)
+                && core.configs.is_quorum(carries)
         };
         if others.iter().any(|other| is_outvoted(own, other)) {
             return Some(own.id);

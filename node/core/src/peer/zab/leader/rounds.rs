@@ -5,8 +5,8 @@
 //! arrived, so this leader can answer from what it knows.
 
 use super::{Leader, Phase};
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::LinkId;
-use crate::peer::local::{Context, Local};
 use crate::zxid::{ServerId, Time};
 
 impl Leader {
@@ -16,10 +16,10 @@ impl Leader {
     }
 
     /// True if a quorum has answered this round or a later one.
-    pub(crate) fn is_answered(&self, local: &Local, round: u64) -> bool {
+    pub(crate) fn is_answered(&self, core: &PeerCore, round: u64) -> bool {
         let has = |id| self.followers().any(|l| l.id == id && l.round >= round);
-        let me = local.my_id;
-        local.configs.is_quorum(|id| id == me || has(id))
+        let me = core.my_id;
+        core.configs.is_quorum(|id| id == me || has(id))
     }
 
     /// When the last ping that a learner has answered was sent.
@@ -41,7 +41,7 @@ impl Leader {
     }
 
     pub(super) fn ping_if_requested(&mut self, cx: &mut Context<'_>) {
-        if self.is_round_requested && self.is_answered(cx.local, self.round) {
+        if self.is_round_requested && self.is_answered(cx.core, self.round) {
             self.ping(cx);
         }
     }
@@ -62,28 +62,28 @@ impl Leader {
     pub(super) fn ping_some(&mut self, cx: &mut Context<'_>, is_chosen: impl Fn(LinkId) -> bool) {
         let zxid = match &self.phase {
             Phase::Broadcast(proposals) => proposals.last_proposed(),
-            _ => cx.local.history.last(),
+            _ => cx.core.history.last(),
         };
-        let (round, followed_at) = (self.round, self.followed_at(cx.local));
+        let (round, followed_at) = (self.round, self.followed_at(cx.core));
         for (&link, learner) in &mut self.learners {
             if is_chosen(link) && learner.expects_pings() {
-                let packet = learner.ping(cx.now, &cx.local.timing, (round, zxid), followed_at);
+                let packet = learner.ping(cx.now, &cx.core.timing, (round, zxid), followed_at);
                 cx.effects.send(link, packet);
             }
         }
     }
 
     /// Renews this leader's own lease from the last ping that a quorum has answered.
-    pub(crate) fn renew_lease(&self, now: Time, local: &mut Local) {
+    pub(crate) fn renew_lease(&self, now: Time, core: &mut PeerCore) {
         if self.is_established() {
-            let heard_at = self.followed_at(local).after(local.timing.beat_ms());
-            local.leader_heard_at = heard_at.min(now).max(local.leader_heard_at);
+            let heard_at = self.followed_at(core).after(core.timing.beat_ms());
+            core.leader_heard_at = heard_at.min(now).max(core.leader_heard_at);
         }
     }
 
     /// Up to this time, no later leader was established: a quorum has answered pings that were sent
     /// then or later.
-    pub(super) fn followed_at(&self, local: &Local) -> Time {
-        self.by_quorum(local, |l| l.asked_at)
+    pub(super) fn followed_at(&self, core: &PeerCore) -> Time {
+        self.by_quorum(core, |l| l.asked_at)
     }
 }

@@ -5,9 +5,8 @@
 //! history that is as new as its voters'.
 
 use super::Leader;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::Leave;
-use crate::peer::local::{Context, Local};
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::zxid::{ServerId, Time};
 
@@ -17,17 +16,17 @@ impl Leader {
     pub(crate) fn may_hand_over_to(
         &self,
         now: Time,
-        local: &Local,
+        core: &PeerCore,
         id: ServerId,
     ) -> Result<(), String> {
-        let (timing, configs) = (&local.timing, &local.configs);
+        let (timing, configs) = (&core.timing, &core.configs);
         if self.next_zxid().is_none() {
             return Err("the leader is changing already".into());
         }
         if configs.proposed().is_some() {
             return Err("the membership is changing".into());
         }
-        if id == local.my_id {
+        if id == core.my_id {
             return Err(format!("server {id} leads already"));
         }
         if !configs.is_voter(id) {
@@ -36,7 +35,7 @@ impl Leader {
         if !configs.committed().may_lead(id) {
             return Err(format!("server {id} has the weight 0"));
         }
-        let is_heard = |at: Time| now < at && local.reaches(id);
+        let is_heard = |at: Time| now < at && core.reaches(id);
         let heard = self
             .followers()
             .find(|l| l.id == id && !l.is_demoted && is_heard(l.silence.fresh_until(timing)));
@@ -45,13 +44,13 @@ impl Leader {
         };
         // That deadline is `sync_ms` after the oldest committed proposal that it has not
         // acknowledged.
-        let deadline = follower.gives_up_at(local.history.applied());
+        let deadline = follower.gives_up_at(core.history.applied());
         if deadline.after(timing.silence_min_ms / 2) < now.after(timing.sync_ms()) {
             return Err(format!("server {id} is behind"));
         }
         let mut rivals = self.followers().filter(|l| l.id != id);
-        match rivals.find(|l| !l.feature_level.has(Extension::Successor)) {
-            Some(old) => Err(format!("voter {} must be upgraded first", old.id)),
+        match rivals.find(|l| !l.feature_level.is_extended()) {
+            Some(apache) => Err(format!("voter {} must be upgraded first", apache.id)),
             None => Ok(()),
         }
     }
@@ -59,14 +58,14 @@ impl Leader {
     pub(crate) fn hand_over_to(
         &mut self,
         now: Time,
-        local: &Local,
+        core: &PeerCore,
         id: ServerId,
     ) -> Result<(), Leave> {
-        if self.may_hand_over_to(now, local, id).is_err() {
+        if self.may_hand_over_to(now, core, id).is_err() {
             return Ok(());
         }
         self.successor = Some(id);
-        self.resign(now, local)
+        self.resign(now, core)
     }
 
     /// Tells the learners that this leader steps down on purpose. A successor that has left
@@ -74,11 +73,10 @@ impl Leader {
     pub(super) fn announce_stop(&self, cx: &mut Context<'_>) {
         let follows = |id: &ServerId| self.followers().any(|l| l.id == *id);
         let successor = self.successor.filter(follows);
-        cx.local.make_way_for(cx.now, successor);
+        cx.core.make_way_for(cx.now, successor);
         for (link, learner) in &self.learners {
-            if learner.feature_level.has(Extension::HandoverNotice) {
-                let named = successor.filter(|_| learner.feature_level.has(Extension::Successor));
-                cx.effects.send(*link, Packet::Handover(named));
+            if learner.feature_level.is_extended() {
+                cx.effects.send(*link, Packet::Handover(successor));
             }
         }
     }

@@ -2,8 +2,8 @@
 
 use super::{Learner, State};
 use crate::peer::cause::LeaveCause;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, Effects, HOME, Leave, LinkId};
-use crate::peer::local::{Context, Local};
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::zxid::{ServerId, Time};
 
@@ -23,7 +23,7 @@ impl Learner {
 
     /// `new_link` is the id for a new connection, if one is needed.
     pub(crate) fn tick(&mut self, cx: &mut Context<'_>, new_link: LinkId) -> Result<(), Leave> {
-        if self.silent_at(cx.local) <= cx.now {
+        if self.silent_at(cx.core) <= cx.now {
             return Err(Leave::Look(
                 LeaveCause::Silent,
                 format!("{} is silent", self.upstream()),
@@ -33,7 +33,7 @@ impl Learner {
             && at <= cx.now
         {
             self.dial(cx, new_link);
-        } else if self.probe_at(cx.local) <= cx.now {
+        } else if self.probe_at(cx.core) <= cx.now {
             self.probe(cx, new_link);
         }
         Ok(())
@@ -42,32 +42,32 @@ impl Learner {
     /// Closes the connection and opens another at the next tick, to synchronize in a different way.
     pub(super) fn reconnect(&mut self, cx: &mut Context<'_>) {
         self.close(cx.effects);
-        self.calls_until = cx.now.after(cx.local.connect_ms());
+        self.calls_until = cx.now.after(cx.core.connect_ms());
         self.answers_by = self.calls_until;
         self.state = State::AwaitingRetry { at: cx.now };
     }
 
     /// Gives up the observer master that was called, and calls the next server after a pause.
-    pub(super) fn call_another(&mut self, now: Time, local: &Local) {
-        let at = now.after(local.timing.dial_pause_ms);
-        self.calls_until = at.after(local.connect_ms());
+    pub(super) fn call_another(&mut self, now: Time, core: &PeerCore) {
+        let at = now.after(core.timing.dial_pause_ms);
+        self.calls_until = at.after(core.connect_ms());
         self.answers_by = self.calls_until;
         self.state = State::AwaitingRetry { at };
     }
 
     pub(super) fn dial(&mut self, cx: &mut Context<'_>, link: LinkId) {
-        self.relay = self.search.choose(cx.now, cx.local, self.leader);
-        self.link = self.relay.map_or(link, |_| link.relayed());
+        self.master = self.search.choose(cx.now, cx.core, self.leader);
+        self.link = self.master.map_or(link, |_| link.via_master());
         self.state = State::AwaitingLink;
         cx.effects.push(Effect::Dial {
-            leader: self.relay.unwrap_or(self.leader),
+            leader: self.master.unwrap_or(self.leader),
             link: self.link,
         });
     }
 
     pub(crate) fn link_up(&mut self, cx: &mut Context<'_>, link: LinkId) {
         if let Some(probed) = self.search.probed_by(link) {
-            let packet = self.greeting(cx.local, probed);
+            let packet = self.greeting(cx.core, probed);
             return cx.effects.send(link, packet);
         }
         if link != self.link || self.state != State::AwaitingLink {
@@ -76,34 +76,34 @@ impl Learner {
             return;
         }
         self.send(
-            self.greeting(cx.local, self.relay.unwrap_or(self.leader)),
+            self.greeting(cx.core, self.master.unwrap_or(self.leader)),
             cx.effects,
         );
         self.state = State::AwaitingLeaderInfo { since: cx.now };
-        self.answers_by = cx.now.after(match self.relay {
-            Some(_) => cx.local.connect_ms(),
+        self.answers_by = cx.now.after(match self.master {
+            Some(_) => cx.core.connect_ms(),
             // The leader waits for a quorum, and may have started to wait later than this server.
-            None => 2 * cx.local.discovery_ms(),
+            None => 2 * cx.core.discovery_ms(),
         });
     }
 
     /// The leader waits for its disk, or an observer master for a large packet. The answer to the
     /// call may take longer, too.
     pub(super) fn leader_is_alive(&mut self, cx: &Context<'_>) {
-        let until = cx.now.after(cx.local.timing.silence_min_ms);
+        let until = cx.now.after(cx.core.timing.silence_min_ms);
         self.answers_by = self.answers_by.max(until);
         // A slow disk says nothing about the link. If it hangs, the leader falls silent, and must
         // not have earned time by that.
-        if self.relay.is_none() && !mutant!(AliveIsAGap) {
+        if self.master.is_none() && !mutant!(AliveIsAGap) {
             self.silence.skip_beat(cx.now);
         }
     }
 
-    fn greeting(&self, local: &Local, to: ServerId) -> Packet {
-        let accepted_epoch = local.epochs.accepted;
+    fn greeting(&self, core: &PeerCore, to: ServerId) -> Packet {
+        let accepted_epoch = core.epochs.accepted;
         let info = LearnerInfo {
             wants_master: to != self.leader,
-            ..LearnerInfo::offer(local.my_id, local.version_for(to))
+            ..LearnerInfo::offer(core.my_id, core.version_for(to))
         };
         match self.observer {
             true => Packet::ObserverInfo {
@@ -119,7 +119,7 @@ impl Learner {
 
     /// The server that this one learns from, for the log.
     fn upstream(&self) -> String {
-        match self.relay {
+        match self.master {
             Some(id) => format!("observer master {id}"),
             None => self.leader_name(),
         }
@@ -136,16 +136,16 @@ impl Learner {
     pub(crate) fn link_down(
         &mut self,
         now: Time,
-        local: &Local,
+        core: &PeerCore,
         link: LinkId,
     ) -> Result<(), Leave> {
         if link != self.link || matches!(self.state, State::AwaitingRetry { .. }) {
             return Ok(());
         }
-        let pause_ms = local.timing.dial_pause_ms;
+        let pause_ms = core.timing.dial_pause_ms;
         match self.state {
-            State::AwaitingLink | State::AwaitingLeaderInfo { .. } if self.relay.is_some() => {
-                self.call_another(now, local);
+            State::AwaitingLink | State::AwaitingLeaderInfo { .. } if self.master.is_some() => {
+                self.call_another(now, core);
                 return Ok(());
             }
             State::AwaitingLink => {}
@@ -160,7 +160,7 @@ impl Learner {
             }
         }
         let again = now.after(pause_ms);
-        if self.calls_until <= again || !local.reaches(self.leader) {
+        if self.calls_until <= again || !core.reaches(self.leader) {
             return Err(Leave::Look(
                 LeaveCause::Unreachable,
                 format!("can't connect to {}", self.upstream()),

@@ -1,9 +1,8 @@
 //! What a learner tells its leader about its tree. An observer master passes none of this on.
 
 use super::Learner;
+use crate::peer::core::Context;
 use crate::peer::effect::{Digests, Effect, Leave, Notice};
-use crate::peer::local::Context;
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{Health, Packet};
 use crate::zxid::Zxid;
 
@@ -20,7 +19,7 @@ pub(super) struct Reports {
 
 impl Learner {
     pub(super) fn report_tree_limit(&mut self, cx: &mut Context<'_>) {
-        if let Some(&bytes) = cx.local.tree_limits.get(&cx.local.my_id)
+        if let Some(&bytes) = cx.core.tree_limits.get(&cx.core.my_id)
             && self.reports.tree_limit.replace(bytes) != Some(bytes)
         {
             self.report(cx, Health::TreeLimit(bytes));
@@ -28,16 +27,15 @@ impl Learner {
     }
 
     /// Answers only from a disk that works, and not before a stop. The leader relies on those who
-    /// agree to keep the quorum while another server is repaired. A leader of 0.4.0 gets no answer,
-    /// because it would let a copy outvote the right tree.
+    /// agree to keep the quorum while another server is repaired.
     pub(crate) fn report_digests(&mut self, cx: &mut Context<'_>, digests: &Digests) {
-        let is_unfit = cx.local.is_standby() || cx.local.disk_blocked || cx.local.is_stopping;
+        let is_unfit = cx.core.is_standby() || cx.core.disk_blocked || cx.core.is_stopping;
         if is_unfit || !self.has_judge() {
             return;
         }
         match digests.noted {
             Some((zxid, digest))
-                if self.reports.asked == Some(zxid) && cx.local.history.is_durable_to(zxid) =>
+                if self.reports.asked == Some(zxid) && cx.core.history.is_durable_to(zxid) =>
             {
                 self.reports.asked = None;
                 self.report(cx, Health::Copied(digests.provenance.copied_to));
@@ -62,18 +60,18 @@ impl Learner {
     }
 
     fn has_judge(&self) -> bool {
-        self.is_broadcasting() && self.feature_level.has(Extension::Witnesses)
+        self.is_broadcasting() && self.feature_level.is_extended()
     }
 
     pub(super) fn health(&mut self, cx: &mut Context<'_>, health: Health) -> Result<(), Leave> {
         match health {
-            Health::AskDigest(zxid) if zxid == cx.local.history.applied() => {
+            Health::AskDigest(zxid) if zxid == cx.core.history.applied() => {
                 self.reports.asked = Some(zxid);
                 cx.effects.push(Notice::NoteDigest(zxid));
             }
             // Until the first write, the same tree can also go by the start of the epoch.
             Health::AskDigest(_) => {}
-            Health::Diverged(zxid) if !cx.local.is_standby() => {
+            Health::Diverged(zxid) if !cx.core.is_standby() => {
                 cx.effects.push(Effect::StartOver(zxid))
             }
             Health::Diverged(_)
@@ -91,7 +89,7 @@ impl Learner {
     }
 
     fn report(&self, cx: &mut Context<'_>, health: Health) {
-        if self.feature_level.has(Extension::Health) && self.relay.is_none() {
+        if self.feature_level.is_extended() && self.master.is_none() {
             self.send(Packet::Health(health), cx.effects);
         }
     }

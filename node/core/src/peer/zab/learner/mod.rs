@@ -9,25 +9,25 @@
 
 mod call;
 mod health;
+mod masters;
 mod question;
-mod relays;
 mod stall;
 mod sync;
 mod trickle;
 
+use masters::Search;
 use question::Question;
-use relays::Search;
 use stall::Stall;
 use trickle::Trickle;
 
 use super::history::History;
 use super::lease::Answers;
 use crate::peer::cause::LeaveCause;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, Notice};
-use crate::peer::local::{Context, Local};
 use crate::peer::timing::Silence;
 use crate::proto::data::SessionTimeout;
-use crate::proto::feature_level::{Extension, FeatureLevel};
+use crate::proto::feature_level::FeatureLevel;
 use crate::proto::quorum::{Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -70,7 +70,7 @@ pub(crate) struct Learner {
     observer: bool,
     link: LinkId,
     /// The observer master at the other end of `link`; `None` if that is the leader.
-    pub(crate) relay: Option<ServerId>,
+    pub(crate) master: Option<ServerId>,
     search: Search,
     state: State,
     /// Epoch of the leader we follow; until LEADERINFO arrives, that of our own history. An
@@ -112,7 +112,7 @@ pub(crate) struct Learner {
 
 impl Learner {
     pub(crate) fn start(cx: &mut Context<'_>, leader: ServerId, link: LinkId) -> Self {
-        let at = cx.now.after(relays::delay_ms(cx.local));
+        let at = cx.now.after(masters::delay_ms(cx.core));
         let mut learner = Self::new(cx, leader, link, at);
         if at == cx.now {
             learner.dial(cx, link);
@@ -124,14 +124,14 @@ impl Learner {
     fn new(cx: &Context<'_>, leader: ServerId, link: LinkId, at: Time) -> Self {
         Self {
             leader,
-            observer: cx.local.only_observes(),
+            observer: cx.core.only_observes(),
             link,
-            relay: None,
-            search: Search::new(at, cx.local),
+            master: None,
+            search: Search::new(at, cx.core),
             state: State::AwaitingRetry { at },
-            epoch: cx.local.epochs.current,
-            calls_until: at.after(cx.local.connect_ms()),
-            answers_by: at.after(cx.local.connect_ms()),
+            epoch: cx.core.epochs.current,
+            calls_until: at.after(cx.core.connect_ms()),
+            answers_by: at.after(cx.core.connect_ms()),
             silence: Silence::new(cx.now),
             answers: Answers::default(),
             reports: health::Reports::default(),
@@ -175,8 +175,8 @@ impl Learner {
     }
 
     /// When the leader counts as gone unless it is heard first.
-    fn silent_at(&self, local: &Local) -> Time {
-        let timing = &local.timing;
+    fn silent_at(&self, core: &PeerCore) -> Time {
+        let timing = &core.timing;
         match self.state {
             State::Broadcasting => self.silence.ends_at(timing),
             State::AwaitingLink
@@ -186,8 +186,8 @@ impl Learner {
             State::AwaitingSnapshot { .. } => self.silence.ends_after(timing.init_ms()),
             // It pings from the beginning. On a slow disk it may pause, and then it gets more time
             // with each attempt.
-            _ if self.feature_level.has(Extension::EarlyPings) => {
-                let ms = timing.doubled(timing.silence_min_ms, local.elections.slow_attempts);
+            _ if self.feature_level.is_extended() => {
+                let ms = timing.doubled(timing.silence_min_ms, core.elections.slow_attempts);
                 self.silence.ends_after(ms)
             }
             State::AwaitingUpToDate => self.silence.ends_after(timing.sync_ms()),
@@ -201,12 +201,12 @@ impl Learner {
     }
 
     /// Until this time, the leader was certainly heard recently.
-    pub(crate) fn fresh_until(&self, local: &Local) -> Time {
-        self.silence.fresh_until(&local.timing)
+    pub(crate) fn fresh_until(&self, core: &PeerCore) -> Time {
+        self.silence.fresh_until(&core.timing)
     }
 
-    pub(crate) fn next_deadline(&self, local: &Local) -> Time {
-        let due = self.silent_at(local).min(self.probe_at(local));
+    pub(crate) fn next_deadline(&self, core: &PeerCore) -> Time {
+        let due = self.silent_at(core).min(self.probe_at(core));
         match self.state {
             State::AwaitingRetry { at } => at.min(due),
             _ => due,
@@ -214,10 +214,10 @@ impl Learner {
     }
 
     /// This process was suspended for `ms`.
-    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, local: &Local) {
+    pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, core: &PeerCore) {
         self.calls_until = self.calls_until.after(ms);
         self.answers_by = self.answers_by.after(ms);
-        self.silence.extend_deadlines(now, ms, &local.timing);
+        self.silence.extend_deadlines(now, ms, &core.timing);
         self.trickle.extend_deadlines(ms);
         if let Some(stall) = &mut self.stall {
             stall.since = stall.since.after(ms);
@@ -284,7 +284,7 @@ impl Learner {
             }
             Packet::Diff(end) if self.state == State::AwaitingSync => {
                 self.note_committed(end);
-                self.begin_history(&cx.local.history);
+                self.begin_history(&cx.core.history);
                 Ok(())
             }
             Packet::Trunc { to, txn } if self.state == State::AwaitingSync => {
@@ -305,7 +305,7 @@ impl Learner {
             }
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Packet::Handover(successor) => {
-                cx.local.make_way_for(cx.now, successor);
+                cx.core.make_way_for(cx.now, successor);
                 let why = format!("{} hands over", self.leader_name());
                 Err(Leave::Look(LeaveCause::HandOver, why))
             }
@@ -320,12 +320,12 @@ impl Learner {
     }
 
     fn note_ping(&mut self, cx: &mut Context<'_>) {
-        self.silence.beat(cx.now, &cx.local.timing);
-        self.note_stall(cx.now, cx.local);
+        self.silence.beat(cx.now, &cx.core.timing);
+        self.note_stall(cx.now, cx.core);
         self.report_tree_limit(cx);
         // The ping is held back, and a truncation takes several flushes.
         if matches!(self.state, State::AwaitingTruncation { .. })
-            && self.feature_level.has(Extension::Alive)
+            && self.feature_level.is_extended()
         {
             self.send(Packet::Alive, cx.effects);
         }
@@ -348,12 +348,12 @@ impl Learner {
 
     /// Apache's leaders grant no leases, so each of their packets renews the lease on arrival.
     fn renew_lease(&mut self, cx: &mut Context<'_>, packet: &Packet) {
-        if !self.feature_level.has(Extension::Leases) {
-            cx.local.leader_heard_at = cx.now;
+        if !self.feature_level.is_extended() {
+            cx.core.leader_heard_at = cx.now;
         } else if let Packet::Ping { sessions, .. } = packet {
             let entries = sessions.as_deref().unwrap_or_default();
             let start = self.answers.answer(cx.now, entries).unwrap_or_default();
-            cx.local.leader_heard_at = start.max(cx.local.leader_heard_at);
+            cx.core.leader_heard_at = start.max(cx.core.leader_heard_at);
         }
     }
 
@@ -397,21 +397,21 @@ impl Learner {
     /// More of the history is on disk, perhaps all of it.
     pub(crate) fn flushed(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         if self.state == State::AwaitingOwnDisk
-            && (cx.local.history.is_durable_to(self.needed) || mutant!(Zk4646))
+            && (cx.core.history.is_durable_to(self.needed) || mutant!(Zk4646))
         {
-            cx.local.epochs.current = self.epoch;
-            if cx.local.keeps_disk {
+            cx.core.epochs.current = self.epoch;
+            if cx.core.keeps_disk {
                 cx.effects
-                    .push(Effect::SaveCurrentEpoch(cx.local.epochs.current));
-                cx.local.epochs.owes_current = false;
+                    .push(Effect::SaveCurrentEpoch(cx.core.epochs.current));
+                cx.core.epochs.owes_current = false;
             }
-            self.send(Packet::Ack(cx.local.epochs.current.start()), cx.effects);
+            self.send(Packet::Ack(cx.core.epochs.current.start()), cx.effects);
             self.state = State::AwaitingUpToDate;
             self.silence.heard(cx.now);
         }
         let early = mutant!(Zk4685 | EarlyAck) && self.state == State::AwaitingOwnDisk;
         if matches!(self.state, State::AwaitingUpToDate | State::Broadcasting) || early {
-            if cx.local.epochs.owes_current {
+            if cx.core.epochs.owes_current {
                 // The epoch may be saved only after its whole history, and that is how each
                 // connection begins.
                 return Err(Leave::look(
@@ -419,7 +419,7 @@ impl Learner {
                     "this server keeps its history on disk now",
                 ));
             }
-            self.ack(&cx.local.history, cx.effects);
+            self.ack(&cx.core.history, cx.effects);
         }
         Ok(())
     }
@@ -436,7 +436,7 @@ impl Learner {
         };
         let durable = || history.after(self.acked).take_while(|p| p.zxid <= flushed);
         let ack = |proposal: &Proposal| self.send(Packet::Ack(proposal.zxid), effects);
-        match self.feature_level.has(Extension::CumulativeAcks) {
+        match self.feature_level.is_extended() {
             true => durable().last().into_iter().for_each(ack),
             false => durable().for_each(ack),
         }
@@ -444,7 +444,7 @@ impl Learner {
     }
 
     fn log(&mut self, cx: &mut Context<'_>, proposal: Proposal) -> Result<(), Leave> {
-        let last = cx.local.history.last();
+        let last = cx.core.history.last();
         if !proposal.zxid.follows(last) {
             return Err(Leave::Look(
                 LeaveCause::Protocol,
@@ -452,23 +452,23 @@ impl Learner {
             ));
         }
         if let Some(config) = super::reconfig(&proposal).map_err(Leave::protocol)? {
-            cx.local.see_config(config, cx.effects);
-            self.check_promise(cx.local)?;
+            cx.core.see_config(config, cx.effects);
+            self.check_promise(cx.core)?;
         }
-        if proposal.zxid.epoch() < self.epoch || self.relay.is_some() {
-            cx.local.copied_to = cx.local.copied_to.max(proposal.zxid);
+        if proposal.zxid.epoch() < self.epoch || self.master.is_some() {
+            cx.core.copied_to = cx.core.copied_to.max(proposal.zxid);
         }
         let synced = matches!(self.state, State::AwaitingOwnDisk | State::AwaitingUpToDate);
-        let to_disk = cx.local.keeps_disk && !(synced && mutant!(Zk4785));
+        let to_disk = cx.core.keeps_disk && !(synced && mutant!(Zk4785));
         if to_disk {
             cx.effects.push(LogCommand::Append(proposal.clone()));
         }
-        cx.local.history.append(proposal, to_disk);
+        cx.core.history.append(proposal, to_disk);
         if mutant!(AckBeforeFsync) && self.is_broadcasting() {
-            self.ack(&cx.local.history, cx.effects);
+            self.ack(&cx.core.history, cx.effects);
         }
         if mutant!(ReplyBeforeCommit) && self.is_broadcasting() && !self.observer {
-            self.committed = cx.local.history.last();
+            self.committed = cx.core.history.last();
             self.apply(cx);
         }
         Ok(())
@@ -483,7 +483,7 @@ impl Learner {
             if synced && mutant!(Zk3023) {
                 return Ok(());
             }
-            if zxid > cx.local.history.last() {
+            if zxid > cx.core.history.last() {
                 return Err(Leave::Look(
                     LeaveCause::Protocol,
                     format!(
@@ -494,16 +494,16 @@ impl Learner {
             }
             self.committed = self.committed.max(zxid);
             self.note_committed(zxid);
-            if self.is_established && cx.local.history.bytes() > cx.local.history.keep_bytes {
+            if self.is_established && cx.core.history.bytes() > cx.core.history.keep_bytes {
                 self.apply(cx);
             }
             return Ok(());
         }
-        if mutant!(ReplyBeforeCommit) && zxid <= cx.local.history.applied() {
+        if mutant!(ReplyBeforeCommit) && zxid <= cx.core.history.applied() {
             return Ok(());
         }
-        if cx.local.history.next_unapplied() != Some(zxid) {
-            let next = cx.local.history.next_unapplied();
+        if cx.core.history.next_unapplied() != Some(zxid) {
+            let next = cx.core.history.next_unapplied();
             return Err(Leave::Halt(format!(
                 "commit of {zxid} where {next:?} is next"
             )));
@@ -522,7 +522,7 @@ impl Learner {
 
     /// Applies everything committed so far.
     fn apply(&self, cx: &mut Context<'_>) {
-        let history = &mut cx.local.history;
+        let history = &mut cx.core.history;
         while history
             .next_unapplied()
             .is_some_and(|zxid| zxid <= self.committed)
@@ -538,19 +538,19 @@ impl Learner {
         zxid: Zxid,
         leader: ServerId,
     ) -> Result<(), Leave> {
-        let next = cx.local.history.after(Zxid(zxid.0 - 1)).next();
+        let next = cx.core.history.after(Zxid(zxid.0 - 1)).next();
         let config = next
             .filter(|it| it.zxid == zxid)
             .map_or(Ok(None), super::reconfig);
         self.commit(cx, zxid)?;
         let config = config.map_err(Leave::protocol)?;
-        if !cx.local.reconfig_enabled {
+        if !cx.core.reconfig_enabled {
             return Ok(());
         }
         if let Some(config) = config {
-            cx.local.activate_config(config.into(), cx.effects);
+            cx.core.activate_config(config.into(), cx.effects);
         }
-        self.check_role(cx.local)?;
+        self.check_role(cx.core)?;
         if leader != self.leader {
             return Err(Leave::Look(
                 LeaveCause::NewRole,
@@ -562,24 +562,24 @@ impl Learner {
 
     /// Leaves the leader if this server changes between follower and observer: a connection cannot
     /// change its kind.
-    fn check_role(&self, local: &Local) -> Result<(), Leave> {
-        if self.observer != local.only_observes()
-            || self.relay.is_some() && !relays::may_use_relay(local)
+    fn check_role(&self, core: &PeerCore) -> Result<(), Leave> {
+        if self.observer != core.only_observes()
+            || self.master.is_some() && !masters::may_use_master(core)
         {
             return Err(Leave::look(
                 LeaveCause::NewRole,
                 "the new configuration changes this server's role",
             ));
         }
-        self.check_promise(local)
+        self.check_promise(core)
     }
 
     /// Leaves the leader if this server has promised a later epoch and now has a vote. Without a
     /// vote that did not matter; with one it is bound by the promise. The leader hears of it when
     /// this server connects again, and starts a later epoch.
-    fn check_promise(&self, local: &Local) -> Result<(), Leave> {
-        let accepted = local.epochs.accepted;
-        if accepted > self.epoch && local.configs.is_voter(local.my_id) {
+    fn check_promise(&self, core: &PeerCore) -> Result<(), Leave> {
+        let accepted = core.epochs.accepted;
+        if accepted > self.epoch && core.configs.is_voter(core.my_id) {
             return Err(Leave::Look(
                 LeaveCause::LaterEpoch,
                 format!("this server now votes, and has promised epoch {accepted}"),

@@ -10,11 +10,10 @@
 use bytes::BytesMut;
 
 use super::{Learner, Leave};
+use crate::peer::core::Context;
 use crate::peer::effect::Notice;
-use crate::peer::local::Context;
 use crate::proto::client::Request;
 use crate::proto::data::SessionTimeout;
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::{ForwardedRequest, Packet, Route};
 use crate::zxid::{SessionId, Time, Zxid};
 
@@ -34,29 +33,27 @@ impl Learner {
     /// Restores this server's vote if the leader's history has replaced what it had lost. It then
     /// connects again as a voter.
     pub(super) fn restore_vote(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
-        if cx.local.is_whole() {
+        if cx.core.is_whole() {
             return Ok(());
         }
         // No leader has ever counted a site's promise or ack, so it has forgotten nothing that
         // matters.
-        if cx.local.is_site() {
-            if cx.local.history.is_durable_to(self.needed) {
-                cx.local.mark_whole(cx.effects);
+        if cx.core.is_site() {
+            if cx.core.history.is_durable_to(self.needed) {
+                cx.core.mark_whole(cx.effects);
             }
             return Ok(());
         }
         self.ask(cx);
-        let votes_from = cx.local.loss.votes_from;
+        let votes_from = cx.core.loss.votes_from;
         let has_quorum = matches!(self.question, Question::Answered(at) if at >= votes_from);
-        if self.feature_level.has(Extension::ConfirmedAnswers)
-            || matches!(self.question, Question::Answered(_))
-        {
-            cx.local.loss.is_restored |= cx.local.history.is_durable_to(self.needed);
-            cx.local
+        if self.feature_level.is_extended() || matches!(self.question, Question::Answered(_)) {
+            cx.core.loss.is_restored |= cx.core.history.is_durable_to(self.needed);
+            cx.core
                 .restore_by_leader(cx.now, (self.leader, has_quorum), cx.effects);
         }
-        if cx.local.is_whole() {
-            return self.check_role(cx.local);
+        if cx.core.is_whole() {
+            return self.check_role(cx.core);
         }
         // The other voters' replies may have ended the wait for asking the leader.
         self.ask(cx);
@@ -64,11 +61,9 @@ impl Learner {
     }
 
     fn ask(&mut self, cx: &mut Context<'_>) {
-        let votes_from = cx.local.loss.votes_from;
+        let votes_from = cx.core.loss.votes_from;
         let is_due = match self.question {
-            Question::None => {
-                !self.feature_level.has(Extension::ConfirmedAnswers) || cx.now >= votes_from
-            }
+            Question::None => !self.feature_level.is_extended() || cx.now >= votes_from,
             Question::Asked(_) => false,
             Question::Answered(at) => at < votes_from && cx.now >= votes_from,
         };
@@ -76,7 +71,7 @@ impl Learner {
             return;
         }
         self.question = Question::Asked(cx.now);
-        let packet = match self.feature_level.has(Extension::ConfirmedAnswers) {
+        let packet = match self.feature_level.is_extended() {
             true => Packet::Revalidate(
                 SessionTimeout {
                     session: NO_SESSION,
@@ -92,7 +87,7 @@ impl Learner {
     fn answered(&mut self, cx: &Context<'_>) {
         if let Question::Asked(at) = self.question {
             self.question = Question::Answered(at);
-            self.needed = cx.local.history.last();
+            self.needed = cx.core.history.last();
         }
     }
 
@@ -114,7 +109,7 @@ impl Learner {
     /// Notes the commit of this server's own write.
     pub(super) fn note_commit(&mut self, cx: &Context<'_>, zxid: Zxid) {
         if matches!(self.question, Question::Asked(_)) {
-            let txn = cx.local.history.txn_at(zxid);
+            let txn = cx.core.history.txn_at(zxid);
             if txn.is_some_and(|txn| txn.session == NO_SESSION) {
                 self.answered(cx);
             }

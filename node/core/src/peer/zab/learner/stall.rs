@@ -7,8 +7,8 @@
 
 use super::Learner;
 use crate::peer::cause::LeaveCause;
+use crate::peer::core::PeerCore;
 use crate::peer::effect::Leave;
-use crate::peer::local::Local;
 use crate::proto::election::{Notification, PeerState};
 use crate::zxid::{ServerId, Time, Zxid};
 
@@ -22,8 +22,8 @@ pub(super) struct Stall {
 
 impl Learner {
     /// Called with each ping of the leader.
-    pub(super) fn note_stall(&mut self, now: Time, local: &Local) {
-        let next = local.history.next_unapplied();
+    pub(super) fn note_stall(&mut self, now: Time, core: &PeerCore) {
+        let next = core.history.next_unapplied();
         let next = next.filter(|zxid| *zxid <= self.acked && self.is_broadcasting());
         if self.stall.map(|stall| stall.zxid) != next {
             self.stall = next.map(|zxid| Stall { zxid, since: now });
@@ -34,7 +34,7 @@ impl Learner {
     /// voter that could help to elect another one.
     pub(crate) fn leave_if_stalled(
         &self,
-        local: &Local,
+        core: &PeerCore,
         from: ServerId,
         n: &Notification,
     ) -> Result<(), Leave> {
@@ -42,17 +42,17 @@ impl Learner {
         // were sent before the leader had the ack, and the commit is on its way behind them.
         let heard_at = match mutant!(OldPingsShowStall) {
             true => self.heard_at(),
-            false => local.leader_heard_at,
+            false => core.leader_heard_at,
         };
         let is_long = |stall: Stall| {
-            local.history.next_unapplied() == Some(stall.zxid)
-                && stall.since.after(local.timing.sync_ms()) <= heard_at
+            core.history.next_unapplied() == Some(stall.zxid)
+                && stall.since.after(core.timing.sync_ms()) <= heard_at
         };
         // A server that has lost its data names no history.
         let would_vote =
-            n.state == PeerState::Looking && n.zxid >= Zxid::ZERO && local.configs.is_voter(from);
-        let may_help = |id| id != self.leader && local.reaches(id);
-        if self.stall.is_some_and(is_long) && would_vote && local.configs.is_quorum(may_help) {
+            n.state == PeerState::Looking && n.zxid >= Zxid::ZERO && core.configs.is_voter(from);
+        let may_help = |id| id != self.leader && core.reaches(id);
+        if self.stall.is_some_and(is_long) && would_vote && core.configs.is_quorum(may_help) {
             return Err(Leave::Look(
                 LeaveCause::Stalled,
                 format!(

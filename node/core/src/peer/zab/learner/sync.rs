@@ -3,13 +3,12 @@
 
 use super::{Learner, State};
 use crate::peer::cause::LeaveCause;
+use crate::peer::core::Context;
+use crate::peer::core::history_state::NO_HISTORY;
 use crate::peer::effect::{Effect, Leave, LinkId, LogCommand, Notice, RoleInfo};
-use crate::peer::local::Context;
-use crate::peer::local::history_state::NO_HISTORY;
 use crate::peer::zab::history::History;
 use crate::peer::zab::reconfig;
 use crate::proto::election::PeerState;
-use crate::proto::feature_level::Extension;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
@@ -73,9 +72,9 @@ impl Learner {
             }
         }
         let link = self.link;
-        let own = &cx.local.history;
+        let own = &cx.core.history;
         // Apache's snapshots are fuzzy: a parent may count a child that is missing.
-        let is_fuzzy = !self.feature_level.has(Extension::Headers);
+        let is_fuzzy = !self.feature_level.is_extended();
         let is_comparable = !is_fuzzy && own.last() != Zxid::ZERO;
         let compare_after = is_comparable.then(|| own.after(own.applied()).cloned().collect());
         cx.effects.push(Effect::InstallSnapshot {
@@ -85,17 +84,17 @@ impl Learner {
             compare_after,
             is_fuzzy,
         });
-        if cx.local.keeps_disk {
+        if cx.core.keeps_disk {
             cx.effects.push(LogCommand::Replace(end));
         }
-        cx.local.history.replace(end, cx.local.keeps_disk);
-        cx.local.copied_to = end;
+        cx.core.history.replace(end, cx.core.keeps_disk);
+        cx.core.copied_to = end;
         self.reports.snapshot = Some(zxid);
-        cx.local.replace_config((zxid, config), cx.effects);
+        cx.core.replace_config((zxid, config), cx.effects);
         for config in configs {
-            cx.local.see_config(config, cx.effects);
+            cx.core.see_config(config, cx.effects);
         }
-        self.begin_history(&cx.local.history);
+        self.begin_history(&cx.core.history);
         later
             .into_iter()
             .try_for_each(|packet| self.packet(cx, link, packet))
@@ -110,33 +109,40 @@ impl Learner {
                 "the log was truncated without a request".into(),
             ));
         };
-        if cx.local.history.last() != to {
+        if cx.core.history.last() != to {
             // The log could not be truncated to exactly this zxid, so connect again. If it was not
             // truncated at all, ask for a snapshot: nothing may be deleted before the leader's copy
             // is on disk. If it is shorter than asked for, tell the leader where it ends now.
-            self.ask_all = cx.local.history.last() > to;
+            self.ask_all = cx.core.history.last() > to;
             self.reconnect(cx);
             return Ok(());
         }
-        self.begin_history(&cx.local.history);
+        self.begin_history(&cx.core.history);
         let link = self.link;
         kept.into_iter()
             .try_for_each(|packet| self.packet(cx, link, packet))
     }
 
     pub(super) fn agree(&mut self, cx: &mut Context<'_>, epoch: Epoch) -> Result<(), Leave> {
-        if self.feature_level.has(Extension::EarlyPings) {
-            self.silence.expect(cx.now, cx.local.timing.beat_ms());
+        if self.feature_level.is_below_floor() {
+            let why = format!("{} {}", self.leader_name(), zoo::BELOW_FLOOR);
+            let until = cx.now.after(cx.core.timing.sync_ms());
+            cx.core.elections.refused = Some((self.leader, until));
+            cx.core.warn(self.leader, why.clone(), cx.effects);
+            return Err(Leave::Look(LeaveCause::TooOld, why));
         }
-        if self.relay.is_some() && epoch < cx.local.epochs.accepted {
-            self.leave_lagging_relay(cx);
+        if self.feature_level.is_extended() {
+            self.silence.expect(cx.now, cx.core.timing.beat_ms());
+        }
+        if self.master.is_some() && epoch < cx.core.epochs.accepted {
+            self.leave_lagging_master(cx);
             return Ok(());
         }
         // Only voters are bound by a promise; an observer may just have heard of a later epoch.
-        if epoch < cx.local.epochs.accepted && cx.local.configs.is_voter(cx.local.my_id) {
-            let accepted = cx.local.epochs.accepted;
-            cx.local.elections.refused =
-                Some((self.leader, cx.now.after(cx.local.timing.dial_pause_ms)));
+        if epoch < cx.core.epochs.accepted && cx.core.configs.is_voter(cx.core.my_id) {
+            let accepted = cx.core.epochs.accepted;
+            cx.core.elections.refused =
+                Some((self.leader, cx.now.after(cx.core.timing.dial_pause_ms)));
             return Err(Leave::Look(
                 LeaveCause::LaterEpoch,
                 format!(
@@ -146,28 +152,28 @@ impl Learner {
             ));
         }
         (self.epoch, self.is_established) = (epoch, false);
-        let promised = epoch > cx.local.epochs.accepted;
+        let promised = epoch > cx.core.epochs.accepted;
         if promised {
-            cx.local.epochs.accepted = epoch;
-            if cx.local.keeps_disk && !mutant!(EpochPromiseForgotten) {
+            cx.core.epochs.accepted = epoch;
+            if cx.core.keeps_disk && !mutant!(EpochPromiseForgotten) {
                 cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
             }
         }
-        let counts = promised && cx.local.is_whole() || mutant!(EpochPromisedTwice);
-        let last = cx.local.history.last();
+        let counts = promised && cx.core.is_whole() || mutant!(EpochPromisedTwice);
+        let last = cx.core.history.last();
         let is_compared =
-            self.feature_level.has(Extension::Headers) && cx.local.history.txn_at(last).is_some();
-        self.ask_all |= cx.local.is_standby() && last != Zxid::ZERO && !is_compared;
+            self.feature_level.is_extended() && cx.core.history.txn_at(last).is_some();
+        self.ask_all |= cx.core.is_standby() && last != Zxid::ZERO && !is_compared;
         let last_zxid = match self.ask_all {
             true => NO_HISTORY,
             false => last,
         };
-        let last_txn = cx.local.history.txn_at(last_zxid);
+        let last_txn = cx.core.history.txn_at(last_zxid);
         self.send(
             Packet::AckEpoch {
                 last_zxid,
-                current_epoch: counts.then_some(cx.local.epochs.current),
-                last_txn: last_txn.filter(|_| self.feature_level.has(Extension::Headers)),
+                current_epoch: counts.then_some(cx.core.epochs.current),
+                last_txn: last_txn.filter(|_| self.feature_level.is_extended()),
             },
             cx.effects,
         );
@@ -184,51 +190,51 @@ impl Learner {
         to: Zxid,
         txn: Option<TxnHeader>,
     ) -> Result<(), Leave> {
-        if to > cx.local.history.last() {
+        if to > cx.core.history.last() {
             return Err(Leave::Look(
                 LeaveCause::Protocol,
                 format!(
                     "{} wants to truncate {} to {to}",
                     self.leader_name(),
-                    cx.local.history.last()
+                    cx.core.history.last()
                 ),
             ));
         }
-        if self.relay.is_some() && cx.local.history.last().epoch() == self.epoch {
-            self.leave_lagging_relay(cx);
+        if self.master.is_some() && cx.core.history.last().epoch() == self.epoch {
+            self.leave_lagging_master(cx);
             return Ok(());
         }
         // If this server has another transaction there, or cannot tell, what remains may belong to
         // another history. Nothing may be deleted before the leader's copy is on disk, so ask for a
         // snapshot.
-        if cx.local.is_standby() || txn.is_some() && txn != cx.local.history.txn_at(to) {
+        if cx.core.is_standby() || txn.is_some() && txn != cx.core.history.txn_at(to) {
             self.ask_all = true;
             self.reconnect(cx);
             return Ok(());
         }
         // Truncate even without a log if the tree is ahead: a snapshot from an earlier leader may
         // hold transactions that were never committed.
-        let in_tree = cx.local.history.applied() > to;
-        cx.local.history.truncate(to);
-        if cx.local.keeps_disk || in_tree {
+        let in_tree = cx.core.history.applied() > to;
+        cx.core.history.truncate(to);
+        if cx.core.keeps_disk || in_tree {
             cx.effects.push(LogCommand::Truncate(to));
             self.state = State::AwaitingTruncation {
                 to,
                 kept: Vec::new(),
             };
         } else {
-            cx.local.history.truncated(to);
-            cx.local.forget_config_after(to, cx.effects);
-            self.begin_history(&cx.local.history);
+            cx.core.history.truncated(to);
+            cx.core.forget_config_after(to, cx.effects);
+            self.begin_history(&cx.core.history);
         }
         Ok(())
     }
 
     /// Apache's observer masters take an observer that is ahead of them, and would make it drop
     /// committed transactions.
-    fn leave_lagging_relay(&mut self, cx: &mut Context<'_>) {
+    fn leave_lagging_master(&mut self, cx: &mut Context<'_>) {
         self.close(cx.effects);
-        self.call_another(cx.now, cx.local);
+        self.call_another(cx.now, cx.core);
     }
 
     /// Notes that this server's history is now a prefix of the leader's.
@@ -270,54 +276,54 @@ impl Learner {
             let version = config.version;
             let is_transaction = version.epoch() == epoch && version.counter() != 0;
             if !is_transaction || version <= self.committed {
-                cx.local.see_config(config.clone(), cx.effects);
+                cx.core.see_config(config.clone(), cx.effects);
                 self.config = Some(config);
             }
         }
         // That configuration may give this server a vote, which the leader may need.
-        self.check_role(cx.local)?;
+        self.check_role(cx.core)?;
         // The ack of NEWLEADER covers everything committed before it.
         self.acked = self.committed;
-        self.needed = cx.local.history.last();
+        self.needed = cx.core.history.last();
         self.state = State::AwaitingOwnDisk;
         if mutant!(Zk4643) {
             cx.effects.push(Effect::SaveCurrentEpoch(self.epoch));
         }
         if mutant!(Zk3911) {
-            self.committed = cx.local.history.last();
+            self.committed = cx.core.history.last();
             self.apply(cx);
         }
         Ok(())
     }
 
     pub(super) fn up_to_date(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
-        if self.relay.is_some() && !cx.local.is_whole() {
+        if self.master.is_some() && !cx.core.is_whole() {
             // It has only fetched the tree.
             self.search.wants_tree = false;
             self.reconnect(cx);
             return Ok(());
         }
         self.state = State::Broadcasting;
-        cx.local.elections.refusals = 0;
-        let has_leases = self.feature_level.has(Extension::Leases);
-        cx.local.lag.begin(cx.now, self.relay, has_leases);
+        cx.core.elections.refusals = 0;
+        let has_leases = self.feature_level.is_extended();
+        cx.core.lag.begin(cx.now, self.master, has_leases);
         #[cfg(feature = "mutants")]
-        let applied = cx.local.history.applied();
+        let applied = cx.core.history.applied();
         self.apply(cx);
         #[cfg(feature = "mutants")]
         {
             if mutant!(Zk4925) {
-                cx.local
+                cx.core
                     .history
-                    .forget_between(applied, cx.local.history.applied());
+                    .forget_between(applied, cx.core.history.applied());
             }
         }
-        self.send(Packet::Ack(cx.local.epochs.current.start()), cx.effects);
-        cx.local.elections.vote.peer_epoch = cx.local.epochs.current;
+        self.send(Packet::Ack(cx.core.epochs.current.start()), cx.effects);
+        cx.core.elections.vote.peer_epoch = cx.core.epochs.current;
         if let Some(config) = self.config.take() {
-            cx.local.activate_config(config.into(), cx.effects);
+            cx.core.activate_config(config.into(), cx.effects);
         }
-        self.check_role(cx.local)?;
+        self.check_role(cx.core)?;
         self.silence.heard(cx.now);
         cx.effects.push(Effect::RoleChanged(RoleInfo {
             state: if self.observer {
@@ -325,16 +331,16 @@ impl Learner {
             } else {
                 PeerState::Following
             },
-            epoch: cx.local.epochs.current,
+            epoch: cx.core.epochs.current,
             leader: Some(self.leader),
-            why: match self.relay {
+            why: match self.master {
                 Some(id) => format!("in sync with observer master {id}"),
                 None => "in sync with the leader".into(),
             },
         }));
         self.renew_lease(cx, &Packet::UpToDate);
         cx.effects.push(Notice::Serve {
-            records_moves: self.feature_level.has(Extension::RecordedMoves),
+            records_moves: self.feature_level.is_extended(),
         });
         self.restore_vote(cx)
     }

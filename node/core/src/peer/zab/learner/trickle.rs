@@ -13,18 +13,16 @@
 //! The probes go on for half of `syncLimit`, and must keep their pace to the end. A fixed amount
 //! would not do: a traffic shaper lets a burst pass, and an idle follower has all of it left.
 //!
-//! Apache's servers and releases up to 0.4.0 answer no probe. If the quorum needs one of them, the
-//! leader stays.
+//! Apache's servers answer no probe. If the quorum needs one of them, the leader stays.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::Learner;
 use crate::limits::PROBE_BYTES;
 use crate::peer::cause::LeaveCause;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, Leave, LinkId};
-use crate::peer::local::{Context, Local};
 use crate::proto::election::{Notification, PeerState};
-use crate::proto::feature_level::Extension;
 use crate::zxid::{ServerId, Time};
 
 /// The fewest probes that a voter must answer, however little the leader sends.
@@ -78,15 +76,12 @@ impl Learner {
 
     /// Counts bytes from the leader, and begins the probes if they are due.
     pub(crate) fn arrived(&mut self, cx: &mut Context<'_>, link: LinkId, bytes: usize) {
-        let has_lease = self.is_broadcasting() && self.feature_level.has(Extension::Leases);
+        let has_lease = self.is_broadcasting() && self.feature_level.is_extended();
         if link != self.link || self.observer || !has_lease || mutant!(TrickleIsLife) {
             return;
         }
-        let (timing, lease, trickle) = (
-            &cx.local.timing,
-            cx.local.leader_heard_at,
-            &mut self.trickle,
-        );
+        let (timing, lease, trickle) =
+            (&cx.core.timing, cx.core.leader_heard_at, &mut self.trickle);
         let bytes = bytes.saturating_add(std::mem::take(&mut trickle.forwarded));
         trickle.traffic.push_back((cx.now, bytes));
         // Leases are dated ahead by up to two ping intervals.
@@ -102,30 +97,30 @@ impl Learner {
         }
         let is_due = *trickle.probes_at.get_or_insert(cx.now) <= cx.now;
         // If this server's own disk is behind, it reads slowly whatever the leader sends.
-        if is_due && late_ms >= timing.sync_ms() && cx.local.history.is_durable() {
+        if is_due && late_ms >= timing.sync_ms() && cx.core.history.is_durable() {
             trickle.probes_at = Some(cx.now.after(timing.sync_ms()));
             self.begin_probes(cx, late_ms);
         }
     }
 
     fn begin_probes(&mut self, cx: &mut Context<'_>, late_ms: u64) {
-        let local = &*cx.local;
-        let may_help = |id| id != self.leader && local.reaches(id) && !local.has_lost_its_vote(id);
-        if !local.configs.is_quorum(may_help) {
+        let core = &*cx.core;
+        let may_help = |id| id != self.leader && core.reaches(id) && !core.has_lost_its_vote(id);
+        if !core.configs.is_quorum(may_help) {
             return;
         }
         let bytes: u64 = self.trickle.traffic.iter().map(|it| it.1 as u64).sum();
-        let learners = local.configs.committed().members().count().max(2) as u64 - 1;
+        let learners = core.configs.committed().members().count().max(2) as u64 - 1;
         let wanted = bytes.saturating_mul(FASTER * learners).max(1);
-        let lasts_ms = local.timing.sync_ms() / 2;
+        let lasts_ms = core.timing.sync_ms() / 2;
         let each_us = match mutant!(ProbesIgnorePace) {
             true => u64::MAX,
             false => PROBE_BYTES as u64 * late_ms * 1000 / wanted,
         };
         let each_us = each_us.min(lasts_ms * 1000 / PROBES_MIN);
-        let first_us = cx.now.after(local.timing.beat_ms()).0 * 1000 + each_us;
-        let mut voters = local.configs.voters();
-        voters.retain(|id| *id != local.my_id && may_help(*id));
+        let first_us = cx.now.after(core.timing.beat_ms()).0 * 1000 + each_us;
+        let mut voters = core.configs.voters();
+        voters.retain(|id| *id != core.my_id && may_help(*id));
         cx.effects
             .extend(voters.iter().map(|id| Effect::Probe(*id)));
         self.trickle.probes = Some(Probes {
@@ -154,16 +149,16 @@ impl Learner {
             // burst would pay for all that follow it.
             let saved_us = match mutant!(BurstPaysForProbes) {
                 true => due_us,
-                false => due_us.min(cx.now.after(cx.local.timing.beat_ms()).0 * 1000),
+                false => due_us.min(cx.now.after(cx.core.timing.beat_ms()).0 * 1000),
             };
             probes.due_us.insert(from, saved_us + probes.each_us);
             cx.effects.push(Effect::Probe(from));
             return Ok(());
         }
         probes.fast.insert(from);
-        let is_fast = |id| id == cx.local.my_id || probes.fast.contains(&id);
-        match cx.local.configs.is_quorum(is_fast) {
-            true => Err(self.give_up(cx.now, cx.local)),
+        let is_fast = |id| id == cx.core.my_id || probes.fast.contains(&id);
+        match cx.core.configs.is_quorum(is_fast) {
+            true => Err(self.give_up(cx.now, cx.core)),
             false => Ok(()),
         }
     }
@@ -178,13 +173,13 @@ impl Learner {
     ) -> Result<(), Leave> {
         let has_left = from == self.leader
             && n.state == PeerState::Looking
-            && n.round > cx.local.elections.round;
+            && n.round > cx.core.elections.round;
         let ping_due = self
             .silence
             .last_beat()
-            .after(cx.local.timing.silence_min_ms);
+            .after(cx.core.timing.silence_min_ms);
         let is_late = self.trickle.probes_at.is_some() || ping_due <= cx.now;
-        let pings = self.is_answered() && self.feature_level.has(Extension::EarlyPings);
+        let pings = self.is_answered() && self.feature_level.is_extended();
         match has_left && pings && is_late {
             true => Err(Leave::Look(
                 LeaveCause::Slow,
@@ -196,10 +191,10 @@ impl Learner {
 
     /// The other followers come to the same result a moment later. Until then, this server must not
     /// give the leader its quorum back.
-    fn give_up(&self, now: Time, local: &mut Local) -> Leave {
-        let (leader, until) = (self.leader, now.after(local.timing.sync_ms()));
-        local.elections.refused = Some((leader, until));
-        local.elections.avoided.insert(leader, until);
+    fn give_up(&self, now: Time, core: &mut PeerCore) -> Leave {
+        let (leader, until) = (self.leader, now.after(core.timing.sync_ms()));
+        core.elections.refused = Some((leader, until));
+        core.elections.avoided.insert(leader, until);
         Leave::Look(
             LeaveCause::Slow,
             format!(

@@ -492,3 +492,42 @@ fn a_folder_with_odd_characters_is_found_also_after_the_server_has_rewritten_its
     run();
     assert_eq!(path_at("dynamicConfigFile"), dynamic);
 }
+
+/// `e2e/record-format` made these folders.
+#[test]
+fn the_folder_of_each_format_starts_with_its_data_and_secrets() {
+    for format in 1..=7 {
+        let place = Place::new();
+        let shell = |script: &str| {
+            let mut bash = Command::new("bash");
+            let output = bash.args(["-ec", script]).current_dir(place.path(""));
+            let output = output.output().unwrap();
+            assert!(output.status.success(), "format {format}: {output:?}");
+            String::from_utf8(output.stdout).unwrap()
+        };
+        let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
+        shell(&format!("tar -xzf {tests}/formats/{format}/local.tar.gz"));
+        let texts = "demo.zke/*.yaml demo.zke/member-*/*.yaml demo.zke/member-*/zoo.cfg*";
+        let stored = shell(&format!(
+            r"sed -nE 's/.*Port(: |=)([0-9]+)$/\2/p' {texts} | sort -u"
+        ));
+        let moves = stored.lines().map(|port| {
+            let free = ports::free().unwrap();
+            format!(r"s/\b{port}\b/x{free}x/g;")
+        });
+        let moves = String::from_iter(moves);
+        shell(&format!(r"sed -Ei '{moves} s/\bx([0-9]+)x\b/\1/g' {texts}"));
+        let kept = "find demo.zke -type f \\( -path '*/version-2/*' -o -name myid -o -name super-password \
+                    -o -path '*/ca/*.pem' \\) | sort | xargs sha256sum; grep -h '^server' demo.zke/member-*/zoo.cfg.dynamic.*";
+        let before = shell(kept);
+        assert!(before.contains("member-4/data/version-2/log."), "{before}");
+
+        let (mut operator, _) = place.start();
+        signal(&operator, Signal::TERM);
+        assert!(operator.wait().unwrap().success(), "format {format}");
+        let after = shell(kept);
+        for line in before.lines() {
+            assert!(after.contains(line), "format {format} loses {line}");
+        }
+    }
+}

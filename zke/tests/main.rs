@@ -8,6 +8,7 @@ mod web;
 mod backups;
 mod compare;
 mod ensembles;
+mod formats;
 mod history;
 mod import;
 mod kubernetes;

@@ -5,6 +5,7 @@
 mod accepted;
 mod accesses;
 mod certificates;
+mod formats;
 mod host_names;
 mod late_caches;
 mod log_claims;

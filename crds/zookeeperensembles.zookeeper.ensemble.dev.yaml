@@ -3436,7 +3436,7 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.
-                  Only while they apply: `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
+                  Only while they apply: `WritesLost`, `HistoryShort`, `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
                   `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
                   `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
                   `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
@@ -3627,6 +3627,19 @@ spec:
                   zxid:
                     description: The last transaction of the source that a member has on disk.
                     nullable: true
+                    type: string
+                type: object
+              history:
+                description: How far the history has come. Only a recovery goes on from less.
+                nullable: true
+                properties:
+                  ensemble:
+                    default: ''
+                    description: The id of the ensemble. No member starts on the disk of another.
+                    type: string
+                  zxid:
+                    default: ''
+                    description: The last transaction that the operator has seen. No voter leads with less.
                     type: string
                 type: object
               initial:
@@ -7966,7 +7979,7 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.
-                  Only while they apply: `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
+                  Only while they apply: `WritesLost`, `HistoryShort`, `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
                   `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
                   `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
                   `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
@@ -8157,6 +8170,19 @@ spec:
                   zxid:
                     description: The last transaction of the source that a member has on disk.
                     nullable: true
+                    type: string
+                type: object
+              history:
+                description: How far the history has come. Only a recovery goes on from less.
+                nullable: true
+                properties:
+                  ensemble:
+                    default: ''
+                    description: The id of the ensemble. No member starts on the disk of another.
+                    type: string
+                  zxid:
+                    default: ''
+                    description: The last transaction that the operator has seen. No voter leads with less.
                     type: string
                 type: object
               initial:

@@ -60,6 +60,9 @@ pub fn check(
         HistoryState::Whole => format!(
             "Verdict:   The server would start with {nodes} nodes, at zxid {last} in epoch {epoch}.\nNext:      Start it."
         ),
+        HistoryState::Copied => format!(
+            "Verdict:   The server would start on a copy with {nodes} nodes, at zxid {last} in epoch {epoch}.\nNext:      Start it. It votes once a leader has sent it the rest, or when all voters have started."
+        ),
         HistoryState::Empty => format!(
             "{NO_VOTE}\nNext:      Start it and all other voters. If it should have data, mount its disks first."
         ),
@@ -94,6 +97,8 @@ fn assumed_options(data_dir: &Path) -> StoreOptions {
         trust_empty: None,
         others,
         is_reconfiguring: false,
+        has_witness: false,
+        ensemble: None,
         is_alone: !others,
         recent: 1,
         recent_bytes: usize::MAX,

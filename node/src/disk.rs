@@ -7,8 +7,8 @@ mod snapshots;
 use std::sync::Arc;
 use std::time::Instant;
 
-use node_core::peer::effect::LogCommand;
-
+use node_core::peer::effect::{Input, LogCommand};
+use node_core::proto::identity::Identity;
 use node_core::proto::quorum::Proposal;
 use node_core::replica::tree::TreeOptions;
 use node_core::server::DiskReport;
@@ -19,6 +19,7 @@ use crate::inbox::{Message, Report};
 use crate::shared::Shared;
 use crate::storage::dirs::DataDirs;
 use crate::storage::epoch::{self, EpochFiles};
+use crate::storage::identity::IdentityFile;
 use crate::storage::log_writer::{DiskState, LogEvent, LogStats, LogWriter};
 use crate::storage::marks::Marks;
 use crate::storage::snapshot::received::{self, ReceivedFile};
@@ -61,6 +62,9 @@ pub fn store_options(config: &Config, tree: TreeOptions) -> StoreOptions {
             .filter(|server| server.role == Role::Participant)
             .any(|server| server.id != quorum.my_id)
     };
+    let has_witness = |quorum: &Quorum| {
+        quorum.membership.servers.len() > 1 || quorum.options.at_least > Zxid::ZERO
+    };
     // A site lists none of its home's voters.
     let others = config.quorum.as_ref().is_some_and(is_other) || config.site_dir().is_some();
     // The only voter may have told new voters of the commit, and crashed before it saved their
@@ -82,6 +86,8 @@ pub fn store_options(config: &Config, tree: TreeOptions) -> StoreOptions {
         },
         others,
         is_reconfiguring: may_have_others,
+        has_witness: config.quorum.as_ref().is_some_and(has_witness),
+        ensemble: config.quorum.as_ref().and_then(|it| it.options.ensemble),
         is_alone: config.quorum.is_none(),
         recent: config.storage.commit_log_count as usize,
         // Only a start hands them to the peer, and it knows the budget.
@@ -107,6 +113,7 @@ pub struct Disk {
     log: LogWriter,
     marks: Marks,
     notes: Notes,
+    identity: IdentityFile,
     /// Transactions that the log has not been given yet.
     appends: Vec<Proposal>,
     append_bytes: usize,
@@ -155,6 +162,7 @@ impl Disk {
             move |event| to_driver.send(message(event)),
         )?;
         Ok(Self {
+            identity: IdentityFile::new(dirs.snap_dir()),
             notes: Notes::start(&dirs, marks.clone(), log.restorer())?,
             marks,
             shared,
@@ -291,13 +299,33 @@ impl Disk {
     }
 
     /// Records that the history can be trusted, also after a restart.
-    pub fn trust(&self) -> Result<(), StorageError> {
+    pub fn trust(&self, identity: Identity) -> Result<(), StorageError> {
         tracing::info!(
             "this server has the ensemble's history; if it is a voter, it votes from now on"
         );
-        store::trust(&self.dirs, self.options.tree)?;
-        self.marks.set_history_whole();
-        Ok(())
+        self.identity.set(identity);
+        self.identity.save()?;
+        store::trust(&self.dirs, &self.marks, self.options.tree)
+    }
+
+    /// Saves the identity in the background, and reports that. If it fails, the next change tries
+    /// again.
+    pub fn note_identity(&self, identity: Identity) {
+        self.identity.set(identity);
+        let (file, report) = (self.identity.clone(), self.report.clone());
+        // The directory must stay locked until the file is written.
+        let dirs = self.dirs.clone();
+        tokio::task::spawn_blocking(move || match file.save() {
+            Ok(saved) => report.send(Message::Peer(Input::IdentityNoted(Box::new(saved)))),
+            Err(error) => {
+                tracing::warn!(%error, dir = %dirs.data_dir().display(), "cannot note whose data this is. Until that works, this server does not help a new disk to get its vote");
+            }
+        });
+    }
+
+    /// Notes that the history on disk is committed up to here.
+    pub(crate) fn note_committed(&self, zxid: Zxid) {
+        self.marks.committed(zxid);
     }
 
     /// Removes snapshots and log files that no recovery needs any more.

@@ -154,7 +154,7 @@ fn check(path: &Path, log_dir: Option<&Path>) -> ExitCode {
     // If the reader has closed the pipe, it wants only the exit code.
     let say = |line: &str| drop(writeln!(std::io::stdout(), "{line}"));
     match node::check::check(path, log_dir, say) {
-        Ok(HistoryState::Whole) => ExitCode::SUCCESS,
+        Ok(HistoryState::Whole | HistoryState::Copied) => ExitCode::SUCCESS,
         Ok(HistoryState::Empty | HistoryState::Lost) => ExitCode::from(4),
         Err(error) => fail(&error),
     }

@@ -12,14 +12,13 @@ use node_core::hash::Seed;
 use node_core::member::prep::PrepSettings;
 use node_core::member::session::SessionIds;
 use node_core::member::{Member, MemberSettings, config_in};
-use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::WatchTable;
 use node_core::server::{Server, SnapshotSettings};
-use node_core::zxid::{Epoch, ServerId, Time, Zxid};
+use node_core::zxid::{ServerId, Time, Zxid};
 use parking_lot::{Mutex, RwLock};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use tokio::sync::{mpsc, watch};
@@ -389,17 +388,6 @@ fn proposed_config(config: &Config) -> Result<Option<QuorumConfig>, StorageError
         .map_err(|error| damaged(&error))
 }
 
-fn nothing_recovered() -> Recovered {
-    Recovered {
-        accepted_epoch: Epoch(0),
-        current_epoch: Epoch(0),
-        last_zxid: Zxid::ZERO,
-        recent: vec![],
-        last_seen_config: None,
-        history_state: HistoryState::Whole,
-    }
-}
-
 /// State found on disk.
 struct Start {
     replica: Replica,
@@ -412,7 +400,7 @@ impl Start {
     fn empty(tree_options: TreeOptions) -> Self {
         Self {
             replica: Replica::new(tree_options),
-            peer: nothing_recovered(),
+            peer: Recovered::default(),
             files: None,
             effort: Effort::default(),
         }
@@ -435,6 +423,8 @@ impl Start {
             recent: opened.recent.into(),
             last_seen_config: config_in(opened.replica.tree()),
             history_state: opened.history_state,
+            committed: opened.marks.known().committed,
+            identity: opened.identity,
         };
         Ok(Self {
             replica: opened.replica,
@@ -502,7 +492,8 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
     let secret = config.access.session_secret;
     let ids = SessionIds::new(peer.my_id, i64::try_from(now_ms).unwrap_or(0), secret);
     let applied = found.last_zxid;
-    let options = quorum.map(|it| it.options).unwrap_or_default();
+    let mut options = quorum.map(|it| it.options).unwrap_or_default();
+    options.entropy = RandomState::new().hash_one(now_ms).cast_signed();
     let mut peer = Peer::with_options(peer, options, found, Time(0));
     peer.recall_config_version(recalled);
     peer.keep_recent(config.storage.commit_log_count as usize);
@@ -596,7 +587,7 @@ mod tests {
             (config("old", "0"), Some(&moving), "later"),
             (config("old", "3"), None, "later"),
         ] {
-            let mut peer = nothing_recovered();
+            let mut peer = Recovered::default();
             peer.last_seen_config = Some(moving.clone());
             find_addresses(&mut peer, &listed, proposed);
             assert_eq!(peer.last_seen_config, Some(config(host, "7")), "{listed}");

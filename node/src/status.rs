@@ -10,7 +10,8 @@ use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
 use zoo::answers::{
-    DISK, EPOCH, LAGGING, Mode, NO_VOTE, READ_ONLY, SHUTTING_DOWN, STANDBY_AT, UNCONFIRMED,
+    DISK, ENSEMBLE, EPOCH, LAGGING, LOST_WRITES, Mode, NO_VOTE, READ_ONLY, SHUTTING_DOWN,
+    STANDBY_AT, UNCONFIRMED,
 };
 use zoo::server_list::HostPort;
 
@@ -52,6 +53,14 @@ pub struct Status {
     pub local_sessions: usize,
     /// True if its history is not known to be complete, so it may not vote.
     pub cannot_vote: bool,
+    /// True if the reason is that its files are a copy.
+    pub is_copy: bool,
+    /// `history.atLeast`, if its history ends before that.
+    pub short_of: Option<Zxid>,
+    /// The id of its ensemble, once that is settled.
+    pub ensemble: Option<i64>,
+    /// The number of its folders with committed writes that a leader has lacked.
+    pub diverged_histories: usize,
     /// The epoch of its history.
     pub epoch: Epoch,
     /// The last epoch that it has promised to follow.
@@ -167,6 +176,10 @@ impl Default for Status {
             turns_clients_away: false,
             local_sessions: 0,
             cannot_vote: false,
+            is_copy: false,
+            short_of: None,
+            ensemble: None,
+            diverged_histories: 0,
             epoch: Epoch(0),
             accepted_epoch: Epoch(0),
             leader: None,
@@ -240,6 +253,10 @@ impl Status {
         if self.unready_from.is_some_and(|at| at <= Instant::now()) {
             text += &format!("{LAGGING}\n");
         }
+        if self.diverged_histories > 0 {
+            text += &format!("{LOST_WRITES}\n");
+        }
+        text.extend(self.ensemble.map(|id| format!("{ENSEMBLE} {id:#x}\n")));
         if !self.standalone {
             text += &format!("{EPOCH} {}\n", self.epoch.0);
         }

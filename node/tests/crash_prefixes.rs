@@ -32,6 +32,8 @@ fn options() -> StoreOptions {
         trust_empty: Some(true),
         others: true,
         is_reconfiguring: false,
+        has_witness: false,
+        ensemble: None,
         is_alone: false,
         recent: 10,
         recent_bytes: usize::MAX,

@@ -95,6 +95,10 @@ fn every_log_operation_resumes_when_a_full_disk_has_room_again() {
         expect(&events, "Flushed(0x4)");
         log.append(one(5));
         expect(&events, "Flushed(0x5)");
+        // Closing the file gives the room of its trailer back.
+        log.roll();
+        log.barrier(0);
+        expect(&events, "Barrier");
         disk.fill(0);
         log.truncate(Zxid(3));
         expect(&events, "Full(true)");
@@ -204,6 +208,8 @@ fn a_start_needs_no_room() {
         trust_empty: Some(true),
         others: false,
         is_reconfiguring: false,
+        has_witness: false,
+        ensemble: None,
         is_alone: true,
         recent: 10,
         recent_bytes: usize::MAX,

@@ -146,7 +146,7 @@ fn a_full_disk_holds_the_log_up_until_there_is_room() {
     let disk = SimDisk::new();
     disk.create_dir_all(Path::new("/d")).unwrap();
     let dir = disk.dir("/d");
-    disk.set_faults(|faults| faults.capacity = Some(100));
+    disk.set_faults(|faults| faults.capacity = Some(600));
     let (report, events) = channel();
     let log = TxnLog::open(&dir, LogOptions::default()).unwrap();
     let report = move |event| report.send(event).unwrap_or(());
@@ -154,7 +154,9 @@ fn a_full_disk_holds_the_log_up_until_there_is_room() {
     log.append(one(1));
     let event = events.recv_timeout(TIMEOUT).unwrap();
     assert!(matches!(event, LogEvent::Flushed(Zxid(1))), "{event:?}");
-    log.append(one(2));
+    let mut large = one(2);
+    large[0].data = [&large[0].data[..], &[1; 500]].concat().into();
+    log.append(large);
     let event = events.recv_timeout(TIMEOUT).unwrap();
     assert!(matches!(event, LogEvent::Full(true)), "{event:?}");
     log.append(one(3));

@@ -89,6 +89,8 @@ known:
 - forceSync
 - fsync.warningthresholdms
 - globalOutstandingLimit
+- history.atLeast
+- history.ensemble
 - initLimit
 - intBufferStartingSizeBytes
 - java.security.auth.login.config
@@ -291,6 +293,7 @@ owned:
   dynamicConfigFile: the membership changes by reconfiguration only
   electionAlg: the servers have only one election algorithm
   group.: the quorum is the majority of spec.voters.replicas
+  history.: the operator records how far the history has come
   metricsProvider.className: metrics are always served, for its alerts
   metricsProvider.httpHost: metrics are always served, for its alerts
   metricsProvider.httpPort: metrics are always served, for its alerts

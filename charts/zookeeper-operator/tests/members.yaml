@@ -276,6 +276,25 @@ tests:
               description: "The digest of its tree has differed from that of its leader in the last hour. Clients may have read wrong data, even if the member has repaired itself."
               runbook_url: docs/runbooks/ZooKeeperDigestMismatch.md
 
+  - name: a member keeps lost writes until somebody deletes the folder
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_diverged_histories{namespace="shop",ensemble="demo",member="1"}', values: '0x10'}
+      - {series: 'zookeeper_node_diverged_histories{namespace="shop",ensemble="demo",member="4"}', values: '0 1x3 0x5'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperWritesLost"}', value: 4}]
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperWritesLost
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: shop, ensemble: demo, member: "4"}
+            exp_annotations:
+              summary: ZooKeeper ensemble shop/demo has lost acknowledged writes
+              description: Member 4 had writes that its leader lacks. It has set its files aside, and they may be the last copy. Do not delete its pod or its volume.
+              runbook_url: docs/runbooks/ZooKeeperWritesLost.md
+
   - name: requests queue up at one member, and burst at another
     interval: 1m
     input_series:

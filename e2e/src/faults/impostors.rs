@@ -56,6 +56,7 @@ pub(super) fn pose_as_servers(addresses: &[SocketAddr]) -> Result<String> {
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
         wants_master: false,
+        identity: None,
     };
     let observer = Packet::ObserverInfo {
         accepted_epoch: Epoch(0),

@@ -39,6 +39,29 @@ fn the_holder_of_a_lock_cannot_return_to_a_replaced_ensemble() -> Result<()> {
 }
 
 #[test]
+fn copies_of_running_servers_come_back_without_their_sessions() -> Result<()> {
+    let mut terminal = without_kubernetes::with_files()?;
+    without_kubernetes::start(&mut terminal)?;
+    let address = terminal.address(2181);
+    let mut holder = Client::connect(address, MAX_WAIT)?;
+    holder
+        .call(&Request::create("/lock", b"", &[Acl::open()], 1))?
+        .created()?;
+    znodes::create(address, "/saved")?;
+    terminal.shell("cp -a data copy")?;
+    znodes::create(address, "/later")?;
+    terminal.shell("kill -9 $(cat ?.pid); wait")?;
+    terminal.open(PAGE)?;
+    ensure!(terminal.run("copy/1 check")?.contains("until"));
+    terminal.shell("rm -r data; cp -a copy data")?;
+    without_kubernetes::start(&mut terminal)?;
+    wait_for("the lock to go", MAX_WAIT, || {
+        Ok((znodes::list(address)? == ["saved"]).then_some(()))
+    })?;
+    check_restored(terminal, &holder)
+}
+
+#[test]
 fn on_the_cluster_a_snapshot_outlives_all_volumes() -> Result<()> {
     needs::long()?;
     let (stage, mut terminal) = Stage::with_demo("snapshots")?;

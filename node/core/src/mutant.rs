@@ -212,6 +212,26 @@ mutants! {
     AclsLeaveHoles,
     /// A snapshot for a learner is read only as fast as it is sent.
     SnapshotWaitsForLink,
+    /// The disk of another ensemble votes, and is followed.
+    ForeignDiskCounts,
+    /// A disk counts though another has taken its seat.
+    TwinsCount,
+    /// A new disk gets its seat before a quorum has noted that.
+    SeatNeedsNoQuorum,
+    /// A leader goes by the seats that it knows itself.
+    LeaderAsksNobodyForSeats,
+    /// A copy votes without having heard every voter.
+    CopiesHearNobody,
+    /// A history leads that is shorter than one that is known.
+    FloorIsIgnored,
+    /// Empty voters begin anew beside an observer that has data.
+    EmptyVotersIgnoreObservers,
+    /// A learner deletes committed transactions that its leader lacks.
+    CommitsAreDeleted,
+    /// A history that has parted from a learner's passes for a later state of it.
+    LineageIsIgnored,
+    /// An observer takes the short history of a deposed leader for a loss.
+    ObserversTrustOlderLeaders,
     /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a
     /// proposal before NEWLEADER.
     EarlyAck,

@@ -60,6 +60,7 @@ fn hear_vote(
         peer_epoch: Epoch(epoch),
         version: Notification::VERSION,
         config: peer.config().to_string(),
+        card: None,
     };
     let from = ServerId(from);
     let mut effects = Effects::default();
@@ -223,6 +224,7 @@ fn a_voter_that_missed_a_reconfiguration_hears_of_it_from_the_new_voter() {
         peer_epoch: Epoch(1),
         version: Notification::VERSION,
         config: newer.to_string(),
+        card: None,
     };
     let input = Input::Notification { from, notification };
     peer.step(Time(1), input, &mut Effects::default());

@@ -51,6 +51,7 @@ fn call_leader(learner: &mut Rig) {
         peer_epoch: Epoch(1),
         version: Notification::VERSION,
         config: learner.member.peer().config().to_string(),
+        card: None,
     };
     learner.input(Input::Notification { from, notification });
     learner.sent.clear();
@@ -101,7 +102,10 @@ fn both_sides_agree_on_the_latest_feature_level_that_both_know() {
         (0x2_0000, FeatureLevel::APACHE),
         (i32::MIN, FeatureLevel::APACHE),
     ] {
-        let offer = LearnerInfo { protocol, ..ours };
+        let offer = LearnerInfo {
+            protocol,
+            ..ours.clone()
+        };
         assert_eq!(
             [
                 offer.feature_level(),

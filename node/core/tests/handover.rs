@@ -19,6 +19,7 @@ fn take_in_learner(leader: &mut Rig) {
             protocol: PROTOCOL_VERSION,
             config_version: Zxid::ZERO,
             wants_master: false,
+            identity: None,
         },
     });
     leader.hear(Packet::AckEpoch {

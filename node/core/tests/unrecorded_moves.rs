@@ -66,6 +66,7 @@ impl Follower {
                 peer_epoch: epoch,
                 version: Notification::VERSION,
                 config: self.member.peer().config().to_string(),
+                card: None,
             };
             self.input(Input::Notification { from, notification });
         }
@@ -365,6 +366,7 @@ fn a_read_that_has_waited_does_not_see_a_later_reconfiguration() {
         peer_epoch: Epoch(2),
         version: Notification::VERSION,
         config: new.clone(),
+        card: None,
     };
     follower.input(Input::Notification { from, notification });
     follower.join(Make::Ours, Epoch(3));

@@ -21,6 +21,7 @@ use crate::shared::Shared;
 use crate::status::{Status, VERSION};
 use crate::storage::dirs::{self, DataFile, VERSION_DIR};
 use crate::storage::files::Dir;
+use crate::storage::kept;
 use crate::storage::log_writer::DiskState;
 
 pub(crate) fn sight(shared: &Shared) -> Sight<'_> {
@@ -128,6 +129,8 @@ pub(crate) fn measure_files(shared: &Shared) {
         open: std::fs::read_dir("/proc/self/fd").map(Iterator::count).ok(),
     };
     *shared.metrics.files.lock() = files;
+    let diverged = kept::diverged(&both[0]).unwrap_or_default();
+    shared.status.lock().diverged_histories = diverged.len();
 }
 
 fn ms_since_1970(time: SystemTime) -> u64 {

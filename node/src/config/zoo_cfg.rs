@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use node_core::member::{ClientPolicy, SessionKind};
 use node_core::peer::PeerOptions;
+use node_core::zxid::Zxid;
 use zoo::answers::SHUTDOWN_DELAY;
+use zoo::history;
 use zoo::server_list::is_member_key;
 use zoo::site::SITE_DIR;
 
@@ -483,7 +485,21 @@ fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
         max_snapshots: Some(values.count("leader.maxConcurrentSnapSyncs") as usize),
         observer_delay_ms: u64::from(election_ms)
             + u64::from(values.count("observer.reconnectDelayMs")),
+        ensemble: hex(values, history::ENSEMBLE),
+        at_least: hex(values, history::AT_LEAST).map_or(Zxid::ZERO, Zxid),
+        entropy: 0,
     }
+}
+
+fn hex(values: &mut Values, key: &str) -> Option<i64> {
+    let number = history::parse(&values.text(key)?).map(u64::cast_signed);
+    if number.is_none() {
+        values.problem(
+            values.line(key),
+            format!("{key} must be a number as srvr shows it, such as 0x1000000e0"),
+        );
+    }
+    number
 }
 
 /// `syncLimit` ends every silence. The timeouts that grow with the key must not grow beyond that

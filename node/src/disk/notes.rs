@@ -52,6 +52,8 @@ fn keep(mut keeper: Keeper, marks: &Marks, stopped: &Receiver<()>, ask_log: impl
                 ask_log();
                 keeper.restore()?;
             }
+            // The last commit is known only after the last flush.
+            marks.write()?;
             // An idle server leaves its disks alone.
             let known = Some(marks.known());
             match std::mem::replace(&mut touched, known) == known {

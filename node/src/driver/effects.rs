@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use anyhow::anyhow;
+use anyhow::{anyhow, bail};
 use node_core::member::work::Clients;
 use node_core::peer::cause::DropCause;
 use node_core::peer::effect::{Effect, LinkId, RoleInfo};
@@ -44,9 +44,7 @@ impl Driver {
                 link,
                 zxid,
                 or_diff,
-            } => {
-                self.catch_up(link, zxid, or_diff);
-            }
+            } => self.catch_up(link, zxid, or_diff),
             Effect::CheckLog { link, diff } => self.check_log(link, *diff),
             Effect::SendBacklog {
                 link,
@@ -76,14 +74,15 @@ impl Driver {
                 self.save_on_disk(move |disk| disk.save_current(epoch))
                     .await?
             }
-            Effect::HistoryWhole => self.save_on_disk(|disk| disk.trust()).await?,
+            Effect::HistoryWhole => self.trust().await?,
+            Effect::NoteIdentity(identity) => self.disk()?.note_identity(*identity),
+            Effect::KeepHistory {
+                committed,
+                is_accepted,
+            } => self.keep_history(committed, is_accepted).await?,
             Effect::SaveConfig(config) => self.save_config(&config).await?,
             Effect::SaveNextConfig(config) => self.save_next_config(&config).await?,
-            Effect::ForgetNextConfig => {
-                let path = self.shared.config.path.clone();
-                let forget = move || Ok(dynamic::remove_next(&path)?);
-                self.save(forget).await?;
-            }
+            Effect::ForgetNextConfig => self.forget_next_config().await?,
             Effect::Dropped { learner, cause } => dropped(&self.shared.metrics, learner, cause),
             Effect::Left(cause) => self.gauges.left = Some(cause),
             Effect::LeaderLost(reason) => self.leader_lost(reason),
@@ -91,9 +90,17 @@ impl Driver {
             Effect::NotVoting(why) | Effect::Warn(why) => tracing::warn!("{why}"),
             Effect::NoteMismatch(differs) => self.mismatch.set(self.disk.as_ref(), differs),
             Effect::StartOver(zxid) => return self.start_over(zxid).await,
+            Effect::Superseded => bail!(
+                "another server has taken over this one's id while it was cut off. Start this one again only if the other is gone"
+            ),
             Effect::Halt(line) => return Err(anyhow!("a rule of the protocol is broken: {line}")),
         }
         Ok(())
+    }
+
+    async fn forget_next_config(&mut self) -> anyhow::Result<()> {
+        let path = self.shared.config.path.clone();
+        self.save(move || Ok(dynamic::remove_next(&path)?)).await
     }
 
     async fn keep_data(&mut self) -> anyhow::Result<()> {
@@ -101,6 +108,12 @@ impl Driver {
         let open = move || Ok(Disk::open(&shared, &report)?);
         self.disk = Some(self.wait_for(open).await?);
         Ok(())
+    }
+
+    async fn trust(&mut self) -> anyhow::Result<()> {
+        let identity = self.server.member().peer().identity().clone();
+        self.save_on_disk(move |disk| disk.trust(identity.clone()))
+            .await
     }
 
     /// Always ends with an error, at which the process starts again.

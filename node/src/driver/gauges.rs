@@ -264,6 +264,10 @@ impl Driver {
         status.local_sessions = member.local_sessions();
         status.state = peer.state();
         status.cannot_vote = peer.history_state() != HistoryState::Whole;
+        status.is_copy = peer.history_state() == HistoryState::Copied;
+        status.short_of = peer.falls_short_of();
+        let ensemble = peer.identity().ensemble;
+        status.ensemble = ensemble.is_settled.then_some(ensemble.number);
         (status.epoch, status.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());
         status.leader = peer.leader();
         status.observer_master = peer.observer_master();
@@ -281,6 +285,9 @@ impl Driver {
         (status.last_logged, status.last_flushed) = (peer.last_logged(), peer.last_flushed());
         status.standby_at = peer.standby_at();
         status.shippable = peer.last_shippable();
+        if let (Some(disk), Some(committed)) = (&self.disk, status.shippable) {
+            disk.note_committed(committed);
+        }
         (status.outstanding, status.pending_syncs) = (member.outstanding(), member.pending_syncs());
         if status.log.is_none() {
             status.log = self.disk.as_ref().map(|disk| disk.log_stats().clone());

@@ -15,9 +15,9 @@ use node_core::zxid::Zxid;
 use super::Driver;
 use crate::inbox::Received;
 use crate::shared::Shared;
-use crate::storage::StorageError;
 use crate::storage::files::Dir;
 use crate::storage::snapshot::disputed;
+use crate::storage::{StorageError, kept};
 
 impl Driver {
     /// Gives the disk the file that was written while the snapshot arrived, so that the tree need
@@ -27,6 +27,24 @@ impl Driver {
         if let Some(disk) = &mut self.disk {
             disk.received = copy;
         }
+    }
+
+    /// Lets the files outlast the snapshot that is about to replace them.
+    pub(super) async fn keep_history(
+        &mut self,
+        committed: Zxid,
+        is_accepted: bool,
+    ) -> anyhow::Result<()> {
+        self.save_on_disk(move |disk| {
+            let folder = kept::order(disk.dirs().snap_dir(), committed, is_accepted)?;
+            let folder = folder.as_ref().map(|it| tracing::field::display(it.display()));
+            match is_accepted {
+                true => tracing::warn!(%committed, folder, "this server has writes whose loss was accepted: it sets its files aside, and takes the leader's data"),
+                false => tracing::error!(%committed, folder, "the leader lacks writes that this server knows to be committed: it sets its files aside, and takes the leader's data. See the runbook ZooKeeperWritesLost"),
+            }
+            Ok(())
+        })
+        .await
     }
 
     pub(super) async fn install(

@@ -206,7 +206,10 @@ table! {
         Gauge, "zookeeper_node_role", "1 for the `role` that this server has.", |s| states("role", &ROLES, s.status.role());
         Gauge, "zookeeper_node_read_only", "1 while it answers reads without a quorum. Its role is `looking` then.", |s| u8::from(s.status.read_only);
         Gauge, "zookeeper_node_can_vote", "0 while its history is not known to be complete.", |s| u8::from(!s.status.cannot_vote);
+        Gauge, "zookeeper_node_is_copy", "1 while it cannot vote because its files are a copy.", |s| u8::from(s.status.is_copy);
+        Gauge, "zookeeper_node_short_of_zxid", "`history.atLeast` while its history ends before that, or 0.", |s| s.status.short_of.map_or(0, |zxid| zxid.0);
         Gauge, "zookeeper_node_leader_id", "The id of the leader under which it serves, or 0.", |s| s.status.leader.filter(|_| s.status.serving).map_or(0, |id| id.0);
+        Gauge, "zookeeper_node_diverged_histories", "Folders `diverged.*`, with committed writes that a leader has lacked.", |s| s.status.diverged_histories;
         Gauge, "zookeeper_node_epoch", "The epoch of its history.", |s| s.status.epoch.0;
         Gauge, "zookeeper_node_accepted_epoch", "The last epoch that it has promised to follow.", |s| s.status.accepted_epoch.0;
         Gauge, "zookeeper_node_zxid", "The last transaction that it has applied.", |s| s.tree.zxid;

@@ -53,6 +53,7 @@ mod tests {
             peer_epoch: Epoch(0),
             version: Notification::VERSION,
             config: "server.3=a:1:2:participant\nversion=0".into(),
+            card: None,
         };
         let seen = [(1, "10.0.0.7"), (2, "fd00::8")];
         let seen = seen.map(|(id, address)| (ServerId(id), address.parse().unwrap()));

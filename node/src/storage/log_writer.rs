@@ -24,8 +24,8 @@ use crate::measure::{Counter, Distribution};
 use node_core::limits;
 
 /// How often the log's header learns how far it is flushed, and how often the marks do while there
-/// is always more to write. A new header with each flush would double the disk's writes. The price
-/// is in docs/internals/storage.md, "The log".
+/// is always more to write. A new header with each flush would double the disk's writes. Both only
+/// matter for a file that is cut off, and so has lost its trailer.
 const MARK_EVERY: Duration = Duration::from_millis(50);
 
 /// A command for the log thread.

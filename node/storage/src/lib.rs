@@ -6,9 +6,10 @@
 //!
 //! ```text
 //! dataDir/version-2/snapshot.<zxid>  acceptedEpoch  currentEpoch     [snapshot] [epoch]
-//! dataLogDir/version-2/log.<zxid>                                    [txn_log] [log_reader] [log_file]
-//! zookeeper-node.<note>  (ours; Apache leaves them alone)            [marks] [log_place] [log_ends] [not_voting]
-//!                                                                    [standalone]
+//! dataLogDir/version-2/log.<zxid>                                    [txn_log] [log_reader]
+//! [log_file] zookeeper-node.<note>  (ours; Apache leaves them alone)            [marks]
+//! [log_place] [log_ends] [not_voting]
+//!                                                                    [standalone] [identity] [kept]
 //! ```
 
 use std::io;
@@ -31,7 +32,8 @@ pub use disk::atomic::{lock_dir, replace_file, replace_file_like, sync_dir};
 pub use disk::{dirs, files, simulated, watchdog};
 pub use log::{log_file, log_reader, txn_log};
 pub use notes::{
-    epoch, initialize, keeper, log_ends, log_place, marks, mismatch, not_voting, standalone,
+    epoch, identity, initialize, keeper, kept, log_ends, log_place, marks, mismatch, not_voting,
+    standalone,
 };
 pub use snapshot::{body::read_upload, retention};
 pub use start::recovery;
@@ -163,6 +165,34 @@ pub enum StorageError {
     AloneNoteDamaged {
         /// The file.
         note: PathBuf,
+    },
+    /// A member's own directory, and no list of servers.
+    #[error(
+        "this data directory belongs to a member of an ensemble, but zoo.cfg lists no other server. Alone, it would give out locks that the others give out, too. Put the server.N lines back. If the ensemble is gone, and this server is to go on alone: rm {}", note.display()
+    )]
+    MemberAlone {
+        /// The file that says so.
+        note: PathBuf,
+    },
+    /// The configuration names another ensemble than the disk.
+    #[error(
+        "{} holds the data of ensemble {found:#x}, but history.ensemble is {wanted:#x}. Nothing was changed. Give this server its own disk back, or an empty one", dir.display()
+    )]
+    ForeignDisk {
+        /// The snapshots' directory.
+        dir: PathBuf,
+        /// The ensemble of the disk.
+        found: i64,
+        /// The ensemble of the configuration.
+        wanted: i64,
+    },
+    /// Another history must be kept, and the limit is reached.
+    #[error(
+        "the leader lacks writes that this server knows to be committed, and {} has no room for another folder diverged.*. Save what you need from those, and remove them: see the runbook ZooKeeperWritesLost", dir.display()
+    )]
+    TooManyKept {
+        /// The data directory.
+        dir: PathBuf,
     },
     /// A log file is gone.
     #[error("the log file {} is missing: it held the transactions {first} to {last}", path.display())]
@@ -370,6 +400,9 @@ impl StorageError {
             }
             Self::DirectoryMissing { .. }
             | Self::Locked { .. }
+            | Self::MemberAlone { .. }
+            | Self::ForeignDisk { .. }
+            | Self::TooManyKept { .. }
             | Self::WrongDirectory { .. }
             | Self::TruncateTarget { .. }
             | Self::EpochBackwards { .. }

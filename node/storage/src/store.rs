@@ -6,6 +6,7 @@ use node_core::zxid::Zxid;
 
 use crate::StorageError;
 use crate::disk::dirs::{self, DataDirs};
+use crate::notes::marks::Marks;
 use crate::notes::{initialize, log_place, not_voting};
 use crate::snapshot::{SnapshotWriter, body};
 
@@ -27,8 +28,8 @@ pub fn save_to_install(dirs: &DataDirs, replica: &mut Replica) -> Result<(), Sto
 }
 
 /// Records that the history is whole and on stable storage, so that the server also votes after a
-/// restart.
-pub fn trust(dirs: &DataDirs, tree: TreeOptions) -> Result<(), StorageError> {
+/// restart. Its identity must be saved before.
+pub fn trust(dirs: &DataDirs, marks: &Marks, tree: TreeOptions) -> Result<(), StorageError> {
     if dirs::snapshot_files(dirs.snap_dir())?.is_empty() {
         // No leader sent a snapshot, so the log begins with the first transaction. Alone it would
         // not be trusted.
@@ -36,7 +37,9 @@ pub fn trust(dirs: &DataDirs, tree: TreeOptions) -> Result<(), StorageError> {
     }
     initialize::remove(dirs, "this server has a history")?;
     log_place::complete(dirs)?;
-    not_voting::settle(dirs)
+    not_voting::settle(dirs)?;
+    marks.set_history_whole();
+    marks.adopt()
 }
 
 /// Records that the history is wrong. The next start sets the files aside, and the server does not

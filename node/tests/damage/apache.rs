@@ -339,7 +339,7 @@ fn with_two_epochs_before_apache() -> (Ensemble, SimDisk, [PathBuf; 2], usize) {
     let (mut ensemble, disk, old) = two_epochs_without_member_2();
     let new = newest_log(&disk);
     let bytes = disk.content(&new).unwrap();
-    let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
+    let end = super::end_of_records(&bytes);
     (0..2).for_each(|_| ensemble.write(10));
     let epoch = ensemble.running(1).unwrap().peer.current_epoch();
     for id in [1, 3] {

@@ -200,7 +200,7 @@ fn a_backup_counts_that_was_copied_over_files_that_were_set_aside() {
         assert_eq!(open().history_state, HistoryState::Lost);
         copy(&disk, &backup, |_| true);
         let opened = open();
-        assert_eq!(opened.history_state, HistoryState::Whole, "{log}");
+        assert_eq!(opened.history_state, HistoryState::Copied, "{log}");
         assert_eq!(opened.replica.last_zxid(), Zxid(3 << 32 | 1), "{log}");
     }
 }
@@ -222,7 +222,10 @@ fn a_log_that_is_there_again_brings_back_only_what_was_set_aside_for_it() {
     disk.rot(&newest_log(&disk), |bytes| bytes[50] ^= 1);
     assert_eq!(open().unwrap().history_state, HistoryState::Lost);
     copy(&disk, &backup, |_| true);
-    assert_eq!(open().unwrap().history_state, HistoryState::Whole);
+    let opened = open().unwrap();
+    assert_eq!(opened.history_state, HistoryState::Copied);
+    store::trust(&opened.dirs, &opened.marks, Default::default()).unwrap();
+    drop(opened);
     let whole = disk.duplicate();
     mount(&disk, DATA_LOG, &SimDisk::new());
     assert_eq!(open().unwrap().history_state, HistoryState::Lost);

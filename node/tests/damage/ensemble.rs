@@ -11,6 +11,7 @@ use node::storage::dirs::DataDirs;
 use node::storage::epoch::EpochFiles;
 use node::storage::files::{FileSystem, Open};
 use node::storage::initialize;
+use node::storage::marks::Marks;
 use node::storage::retention;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, StoreOptions};
@@ -50,6 +51,7 @@ pub(crate) struct Running {
     pub(crate) replica: Replica,
     dirs: DataDirs,
     epochs: EpochFiles,
+    marks: Marks,
     pub(crate) log: TxnLog,
     unflushed: bool,
     /// True while the log's disk accepts nothing. The snapshots can be on another disk.
@@ -96,6 +98,8 @@ pub(crate) fn options(others: bool) -> StoreOptions {
         trust_empty: None,
         others,
         is_reconfiguring: false,
+        has_witness: false,
+        ensemble: None,
         is_alone: false,
         recent: 20,
         recent_bytes: usize::MAX,
@@ -154,17 +158,9 @@ impl Ensemble {
         let files: Arc<dyn FileSystem> = Arc::new(member.disk.clone());
         let opened = store::open(&files, &options(true)).and_then(|opened| {
             let log = TxnLog::open(opened.dirs.log_dir(), LOG)?.with_marks(opened.marks.clone())?;
-            let epochs = opened.epochs;
-            Ok((
-                opened.dirs,
-                epochs,
-                log,
-                opened.replica,
-                opened.recent,
-                opened.history_state,
-            ))
+            Ok((opened, log))
         });
-        let (dirs, epochs, log, replica, recent, history_state) = match opened {
+        let (opened, log) = match opened {
             Ok(opened) => opened,
             Err(error) => {
                 member.failed = Some(error);
@@ -172,20 +168,22 @@ impl Ensemble {
             }
         };
         let recovered = Recovered {
-            accepted_epoch: epochs.epochs().accepted,
-            current_epoch: epochs.epochs().current,
-            last_zxid: replica.last_zxid(),
-            recent: recent.into(),
-            last_seen_config: None,
-            history_state,
+            accepted_epoch: opened.epochs.epochs().accepted,
+            current_epoch: opened.epochs.epochs().current,
+            last_zxid: opened.replica.last_zxid(),
+            recent: opened.recent.into(),
+            history_state: opened.history_state,
+            identity: opened.identity,
+            ..Recovered::default()
         };
-        member.history_state = Some(history_state);
+        member.history_state = Some(opened.history_state);
         member.failed = None;
         member.running = Some(Running {
             peer: Peer::new(peer_config(id), recovered, Time(now)),
-            replica,
-            dirs,
-            epochs,
+            replica: opened.replica,
+            dirs: opened.dirs,
+            epochs: opened.epochs,
+            marks: opened.marks,
             log,
             unflushed: false,
             log_hangs: false,
@@ -535,7 +533,10 @@ impl Ensemble {
                 self.queue
                     .push_back((id, Event::Input(Input::RequestRound)));
             }
-            Notice::LearnerTouched { .. } | Notice::Serve { .. } | Notice::StopServing => {}
+            Notice::EvictSessions
+            | Notice::LearnerTouched { .. }
+            | Notice::Serve { .. }
+            | Notice::StopServing => {}
             other => panic!("{other:?} was not expected"),
         }
     }
@@ -554,13 +555,21 @@ impl Ensemble {
             }
             Effect::SaveAcceptedEpoch(epoch) => running.epochs.save_accepted(epoch)?,
             Effect::SaveCurrentEpoch(epoch) => running.epochs.save_current(epoch)?,
-            Effect::HistoryWhole => store::trust(&running.dirs, TreeOptions::default())?,
+            Effect::HistoryWhole => {
+                store::trust(&running.dirs, &running.marks, TreeOptions::default())?
+            }
+            // These tests are about the history. The simulator damages the note of the identity.
+            Effect::NoteIdentity(it) => self
+                .queue
+                .push_back((id, Event::Input(Input::IdentityNoted(it)))),
+            Effect::KeepHistory { committed, .. } => panic!("the leader of {id} lacks {committed}"),
             Effect::NotVoting(why) => running.not_voting = Some(why),
             Effect::Halt(why) => panic!("member {id} halted: {why}"),
             Effect::RoleChanged(role) if std::env::var_os("DAMAGE_TRACE").is_some() => {
                 println!("{:>6} {id} {role:?}", self.now);
             }
             Effect::RoleChanged(_)
+            | Effect::Warn(_)
             | Effect::Dropped { .. }
             | Effect::Left(_)
             | Effect::NoteMismatch(_)

@@ -280,7 +280,7 @@ fn the_zeros_before_a_checksum_are_not_taken_for_an_unwritten_sector() {
     let log = newest_log(&disk);
     let end = || {
         let bytes = disk.content(&log).unwrap();
-        bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1
+        super::end_of_records(&bytes)
     };
     let before = end();
     ensemble.write(10);
@@ -330,7 +330,7 @@ fn is_noticed_after_a_power_failure(damage: fn(&mut Vec<u8>, [usize; 3])) {
     let records = [300; 3].map(|size| {
         let before = disk.content(&log).unwrap();
         ensemble.write(size);
-        before.iter().rposition(|byte| *byte != 0).unwrap() + 1
+        super::end_of_records(&before)
     });
     for id in [1, 3] {
         ensemble.stop(id, Some(Keep::Nothing));
@@ -348,6 +348,14 @@ fn a_flipped_bit_in_the_length_of_the_last_record_is_no_torn_end() {
 #[test]
 fn garbage_over_the_last_record_is_no_torn_end() {
     is_noticed_after_a_power_failure(|log, [.., last]| log[last..last + 512].fill(0xa5));
+}
+
+/// The header and the marks lag, so only the last flush's trailer knows of the earlier ones.
+#[test]
+fn a_sector_of_zeros_before_the_last_flush_is_no_torn_end() {
+    is_noticed_after_a_power_failure(|log, [first, ..]| {
+        log[first..(first + 1).next_multiple_of(512)].fill(0);
+    });
 }
 
 #[test]

@@ -23,3 +23,12 @@ mod setups;
 mod stories;
 mod uncommitted;
 mod unfinished;
+
+/// The offset after the last record of a log file.
+fn end_of_records(log: &[u8]) -> usize {
+    let mut end = 16;
+    while let Some(len) = log.get(end + 8..end + 12).filter(|it| *it != [0; 4]) {
+        end += 13 + u32::from_be_bytes(len.try_into().unwrap()) as usize;
+    }
+    end
+}

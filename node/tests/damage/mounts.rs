@@ -23,6 +23,9 @@ pub(crate) fn mount(disk: &SimDisk, dir: &str, from: &SimDisk) {
     paths.retain(|path| path.starts_with(dir));
     paths.iter().for_each(|path| disk.lose(path));
     copy(disk, from, |path| path.starts_with(dir));
+    for path in from.paths().iter().filter(|path| path.starts_with(dir)) {
+        disk.set_birth(path, from.birth(path).unwrap());
+    }
 }
 
 /// Copies files to the same paths on `disk`.

@@ -23,7 +23,7 @@ fn either_place_of_the_marks_shows_that_the_last_flush_is_lost() {
         let disk = ensemble.members[&1].disk.clone();
         let log = newest_log(&disk);
         let before = disk.content(&log).unwrap();
-        let end = before.iter().rposition(|byte| *byte != 0).unwrap() + 1;
+        let end = super::end_of_records(&before);
         ensemble.write(300);
         for id in [1, 3] {
             ensemble.stop(id, Some(Keep::All));

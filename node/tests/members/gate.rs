@@ -41,6 +41,7 @@ pub(crate) fn answers(ensemble: &Ensemble, id: i64, from: Ipv4Addr) -> [bool; 2]
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
         wants_master: false,
+        identity: None,
     };
     let accepted_epoch = Epoch(0);
     Packet::FollowerInfo {
@@ -60,6 +61,7 @@ pub(crate) fn answers(ensemble: &Ensemble, id: i64, from: Ipv4Addr) -> [bool; 2]
         peer_epoch: Epoch(0),
         version: Notification::VERSION,
         config: String::new(),
+        card: None,
     };
     let (mut voter, vote) = (BytesMut::from(introduction.encode()), vote.encode());
     voter.put_u32(vote.len() as u32);

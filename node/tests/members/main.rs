@@ -45,6 +45,7 @@ mod restore;
 mod shared_replies;
 mod shedding;
 mod shipping;
+mod slips;
 mod slow_writes;
 mod stale_dns;
 mod stopping;

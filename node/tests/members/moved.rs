@@ -175,6 +175,12 @@ fn a_server_started_without_its_list_does_not_harm_the_others() {
     let alone = leader % 3 + 1;
     ensemble.stop(alone);
     ensemble.list(alone, &[], "0");
+    // Its data is from before identities, or somebody has removed the note as the refusal says.
+    let paths = ensemble.disk(alone).paths();
+    let note = paths
+        .iter()
+        .find(|it| it.ends_with(node::storage::identity::FILE));
+    note.inspect(|note| ensemble.disk(alone).lose(note));
     ensemble.run(alone);
     ensemble.wait_until_serving(alone);
     assert_eq!(ensemble.client(leader).create("/a").unwrap(), 0);

@@ -40,6 +40,7 @@ fn observer(accepted_epoch: i64) -> Packet {
             protocol: PROTOCOL_VERSION,
             config_version: Zxid::ZERO,
             wants_master: false,
+            identity: None,
         },
     }
 }

@@ -100,8 +100,20 @@ impl<'a> Srvr<'a> {
         self.hex(STANDBY_AT)
     }
 
+    /// The id of its ensemble, once that is settled.
+    #[must_use]
+    pub fn ensemble(self) -> Option<u64> {
+        self.hex(ENSEMBLE)
+    }
+
+    /// True if it keeps files with committed writes that a leader has lacked.
+    #[must_use]
+    pub fn has_lost_writes(self) -> bool {
+        field(self.0, LOST_WRITES) == Some("")
+    }
+
     fn hex(self, label: &str) -> Option<u64> {
-        u64::from_str_radix(field(self.0, label)?.strip_prefix("0x")?, 16).ok()
+        crate::history::parse(field(self.0, label)?)
     }
 
     /// The epoch in which it serves.
@@ -288,6 +300,10 @@ pub const STANDBY_AT: &str = "Standby at:";
 /// In `srvr`: the label of the epoch in which a member of an ensemble serves. Apache's servers do
 /// not have it.
 pub const EPOCH: &str = "Epoch:";
+/// In `srvr`: the label of the ensemble's id. Apache's servers do not have it.
+pub const ENSEMBLE: &str = "Ensemble:";
+/// In `srvr`: the line of a server with a folder `diverged.*`. Apache's servers do not have it.
+pub const LOST_WRITES: &str = "Lost writes are set aside";
 /// In `srvr`: the label of the [`Loss`]. It avoids the word "leader", for which scripts search the
 /// answer.
 pub const LAST_CHANGE: &str = "Last change epoch/server/reason:";

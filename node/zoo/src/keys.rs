@@ -378,6 +378,8 @@ keys! {
     "observerMaster.sizeLimit", "33554432", "bytes", Number(0, INT), Meaningless("observers catch up from the transactions of commitLogCount, and from the log"), "The memory for transactions that a follower keeps for observers.";
     "standby", "false", "", TrueFalse, Used, "If true, this server observes an ensemble that does not list it, and keeps its own list of servers. Apache's server does not know this key.";
     "standby.promoteAt", "", "", Text, Used, "The zxid from which former standbys go on as an ensemble of their own, such as `0x1000000e0`. Apache's server does not know this key.";
+    "history.ensemble", "", "", Text, Used, "The id of the ensemble, as `srvr` shows it. This server does not start on the disk of another, and an ensemble without an id takes this one. Apache's server does not know this key.";
+    "history.atLeast", "", "", Text, Used, "A zxid that the ensemble is known to have committed, such as `0x1000000e0`. Nobody leads with less, so voters whose disks were put back stay down. Apache's server does not know this key.";
     "site.dir", "", "", Text, Used, "The folder with the address of this standby's source, and the keys for it. That makes the standby a site, which lists no other server. Apache's server does not know this key.";
     "sites", "", "", Sites, Used, "The sites that this server lets in, each with its name, its server ids, and the SHA-256 of its certificate. A running server follows this key. Apache's server does not know it.";
     "sites.port", "2889", "", Number(1, 65535), Used, "The port for sites, at the host of the quorum port. It is open while there are `sites`. A running server follows this key. Apache's server does not know this key.";

@@ -1,6 +1,7 @@
 //! The facts about ZooKeeper that the server and the operator share.
 
 pub mod answers;
+pub mod history;
 pub mod keys;
 pub mod network;
 pub mod server_list;

@@ -307,12 +307,12 @@ impl LocalBackend {
 
     fn start(
         &mut self,
-        desired: &Desired,
+        (spec, desired): (&ValidSpec, &Desired),
         observed: &Observed,
         id: ServerId,
     ) -> Result<(), BackendError> {
         let (node, member_dir) = (self.node.clone(), self.dir.member(id));
-        self.render(desired, observed, id)?;
+        self.render((spec, desired), observed, id)?;
         let member = self.member(id)?;
         member.record.started = true;
         member.stage = desired.voter.stage;
@@ -326,7 +326,7 @@ impl LocalBackend {
     /// Writes a member's `zoo.cfg`.
     fn render(
         &mut self,
-        desired: &Desired,
+        (spec, desired): (&ValidSpec, &Desired),
         observed: &Observed,
         id: ServerId,
     ) -> Result<(), BackendError> {
@@ -348,11 +348,15 @@ impl LocalBackend {
             .session_secret()
             .or_else(|| kept_session_secret(existing.clone()));
         let mut text = keep_sessions(&text, kept.as_deref(), existing);
-        // If all voters are emptied, a backup is the better start.
-        if observed.was_led() && self.ensemble.iter().any(|it| it.spec.backup.is_some()) {
+        if observed.was_led() && !spec.voters.storage.ephemeral {
             let (key, value) = NO_NEW_HISTORY;
             text += &format!("{key}={value}\n");
         }
+        text.extend(
+            observed
+                .history_keys(spec)
+                .map(|(key, value)| format!("{key}={value}\n")),
+        );
         write_atomically(&member_dir.zoo_cfg(), &text)
     }
 
@@ -559,7 +563,9 @@ impl Backend for LocalBackend {
             }
             Step::Start { ids } => {
                 // A failure does not hold up the others.
-                let started = ids.iter().map(|id| self.start(desired, observed, *id));
+                let started = ids
+                    .iter()
+                    .map(|id| self.start((spec, desired), observed, *id));
                 started.reduce(Result::and).unwrap_or(Ok(()))
             }
             Step::Create { ids, role } => {
@@ -611,7 +617,7 @@ impl Backend for LocalBackend {
             }
             Step::Render { ids } => ids
                 .iter()
-                .try_for_each(|id| self.render(desired, observed, *id)),
+                .try_for_each(|id| self.render((spec, desired), observed, *id)),
         }
     }
 }

@@ -28,8 +28,9 @@ use std::time::{Duration, Instant};
 use operator_model::crd::ZooKeeperEnsembleStatus;
 use operator_model::plan::Plan;
 use operator_model::resolve::resume;
-use operator_model::status::{LastPass, Now};
-use operator_reconcile::backend::BackendError;
+use operator_model::status::{LastPass, Now, blocked};
+use operator_model::wanted::valid_spec::ValidSpec;
+use operator_reconcile::backend::{Backend, BackendError, Class};
 use operator_reconcile::monitor::Monitor;
 use operator_reconcile::monitor::board::{Figures, Name};
 use operator_reconcile::reconcile::{Outcome, pass};
@@ -224,6 +225,7 @@ async fn one_pass(
         Ok(outcome) => outcome,
         Err(error) => {
             metrics.pass_failed(error.class().name());
+            publish_refusal(backend, spec, &error, console).await;
             board.show_stored(name, Some(spec), backend.previous(), Some(&error));
             tell(console, trouble, format!("cannot continue: {error}"));
             return PAUSE_ERROR;
@@ -249,6 +251,22 @@ async fn one_pass(
         }
         (None, Some(_)) => PAUSE_WAITING * slower.div_ceil(2),
         (None, None) => PAUSE_AT_REST * slower,
+    }
+}
+
+/// Puts the reason why no pass can go on into the status, where `zke` looks for it.
+async fn publish_refusal(
+    backend: &mut LocalBackend,
+    spec: &ValidSpec,
+    error: &BackendError,
+    console: &mut Console,
+) {
+    if error.class() == Class::Refused {
+        let words = error.to_string();
+        let status = blocked(backend.previous(), spec.generation, "Refused", &words, Now::now());
+        if let Err(error) = backend.publish(&status).await {
+            console.line(&error.to_string());
+        }
     }
 }
 

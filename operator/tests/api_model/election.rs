@@ -124,6 +124,7 @@ impl World {
                     && candidate.view.role(ServerId(server.id)) == Some(Role::Voter)
                     && server.view.role(ServerId(candidate.id)) == Some(Role::Voter)
                     && own <= zxid
+                    && server.at_least <= *zxid
             };
             // A history begins when all voters have seen each other.
             let needed = match zxid {

@@ -10,6 +10,8 @@ use operator::observed::{Answer, State};
 use operator::reconfigure::{Change, NO_AUTH, ReconfigError};
 use operator::wanted::render::{SUPER_DIGEST, super_digest};
 
+use zoo::history::{self, AT_LEAST};
+
 use super::tls::Tls;
 use super::world::{Volume, World};
 
@@ -43,6 +45,8 @@ pub struct Server {
     pub may_begin: bool,
     /// The zxid at which its standby was promoted, or 0. It cannot lead with less.
     pub promoted_at: u64,
+    /// The zxid that its file has said the ensemble had come to. It votes for no less.
+    pub at_least: u64,
     /// The digest of the superuser password that it was started with.
     pub super_digest: String,
     pub tls: Tls,
@@ -189,6 +193,7 @@ impl World {
         }
         let promoted_at = value_in(file, "standby.promoteAt").map(|it| &it[2..]);
         server.promoted_at = promoted_at.map_or(0, |it| u64::from_str_radix(it, 16).unwrap());
+        server.at_least = value_in(file, AT_LEAST).map_or(0, |it| history::parse(it).unwrap());
         *self.ensemble.starts.entry(server.id).or_default() += 1;
         self.ensemble.servers.insert(pod.to_owned(), server);
         Ok(())
@@ -415,6 +420,11 @@ impl World {
             standby: (server.kind == Kind::Standby).then_some(position),
             home: self.home_contact(server),
             visits: self.visits_at(server),
+            ensemble: (server.kind == Kind::Member).then_some(1 + self.tasks.seeded.len() as u64),
+            has_lost_writes: self
+                .volumes
+                .get(&server.volume)
+                .is_some_and(|it| it.has_lost_writes),
             disk_blocked: full,
             usage: self.usage_of(server.id),
             version: self.version_of(server),

@@ -221,6 +221,7 @@ impl World {
             view: Default::default(),
             may_begin: true,
             promoted_at: 0,
+            at_least: 0,
             super_digest: String::new(),
             tls: Tls {
                 loaded: run.certificates.clone(),

@@ -103,8 +103,10 @@ impl World {
         }
         let report = self.ask(address)?;
         let (zxid, voters) = (report.answer.zxid, report.membership?.voters().count());
+        let at_least = self.server_at(address)?.at_least;
+        let short_of = if zxid < at_least { at_least } else { 0 };
         Some(format!(
-            "zookeeper_node_can_vote {}\nzookeeper_node_epoch {}\nzookeeper_node_zxid {zxid}\nquorum_size {voters}\n",
+            "zookeeper_node_can_vote {}\nzookeeper_node_epoch {}\nzookeeper_node_zxid {zxid}\nquorum_size {voters}\nzookeeper_node_short_of_zxid {short_of}\n",
             u8::from(zxid > 0),
             zxid >> 32
         ))

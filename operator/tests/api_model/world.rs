@@ -107,6 +107,10 @@ pub struct Volume {
     pub full: bool,
     /// True if it has the files of another server.
     pub is_foreign: bool,
+    /// What the storage system can put it back to.
+    pub snapshot: Option<Disk>,
+    /// True if it has a folder with writes that a leader has lacked.
+    pub has_lost_writes: bool,
     /// True if no server can read it for now.
     pub has_io_errors: bool,
     /// The `runAsUser` and `fsGroup` of the last server that ran on it.

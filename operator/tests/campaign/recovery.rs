@@ -6,11 +6,18 @@ use serde_json::{Value, json};
 use super::api_model::World;
 use super::losses::delete_claim;
 use super::scenarios::{
-    Scenario, Then, converge, delete_ensemble, delete_pod, forget_ensemble, scenario, spec, then,
+    Scenario, Then, converge, delete_ensemble, delete_pod, forget_ensemble, kill, scenario, spec,
+    then,
 };
 
 pub fn all() -> Vec<Scenario> {
-    vec![lost_quorum(), early_approval(), deleted_halfway(), backup()]
+    vec![
+        lost_quorum(),
+        set_back(),
+        early_approval(),
+        deleted_halfway(),
+        backup(),
+    ]
 }
 
 pub fn with_backup() -> Value {
@@ -43,6 +50,34 @@ fn lost_quorum() -> Scenario {
         spec(3, 1),
         vec![
             then("lost", |it| lose_volumes(it, &[2, 3]), Then::Say(OFFER)),
+            converge("approved", |world| approve(world, 0)),
+        ],
+    )
+}
+
+/// The servers restart in their pods, so only their files can tell them how far they had come. The
+/// model objects if one of them leads without an acknowledged write.
+fn set_back() -> Scenario {
+    let snapshot = |world: &mut World| {
+        let volumes = world.volumes.values_mut();
+        volumes.for_each(|it| it.snapshot = Some(it.disk.clone()));
+        world.ensemble.load = true;
+    };
+    let revert = |world: &mut World| {
+        world.ensemble.robbed = true;
+        (1..=3).for_each(|id| kill(world, id));
+        let volumes = world.volumes.values_mut();
+        for volume in volumes.filter(|it| it.disk.id != Some(4)) {
+            volume.disk = volume.snapshot.take().unwrap();
+        }
+    };
+    scenario(
+        "the voters' volumes are put back to a snapshot",
+        spec(3, 1),
+        vec![
+            then("snapshot", snapshot, Then::Pass(60)),
+            then("put back", revert, Then::Say("lack acknowledged writes")),
+            then("offered", |_| {}, Then::Say("member: 4")),
             converge("approved", |world| approve(world, 0)),
         ],
     )

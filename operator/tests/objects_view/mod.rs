@@ -148,11 +148,11 @@ fn a_lost_node_is_waited_for_unless_the_manifest_says_how_long() {
     scene.check(expect![[r#"
         1 voter Running founder
         2 voter Running founder
-          Node: its node n2 is not ready (since 00:00:00 UTC); bring the node back, delete it, or set spec.repair.afterNodeLost
+          Node: its node n2 is not ready (since 00:00:00 UTC); bring the node back, delete the Node once its machine is off, or set spec.repair.afterNodeLost
         3 voter Running founder
     "#]]);
     scene.check_plan(expect![[r#"
-        waiting for member 2 to become ready; member 2: its node n2 is not ready (since 00:00:00 UTC); bring the node back, delete it, or set spec.repair.afterNodeLost
+        waiting for member 2 to become ready; member 2: its node n2 is not ready (since 00:00:00 UTC); bring the node back, delete the Node once its machine is off, or set spec.repair.afterNodeLost
     "#]]);
     scene.ensemble.spec.repair.after_node_lost = Some("11m".into());
     assert_eq!(scene.member(2).unrecoverable, None, "not yet");

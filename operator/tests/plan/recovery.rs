@@ -29,6 +29,7 @@ fn survivors(zxids: &[(u32, u64)]) -> impl FnOnce(&mut Observed) {
                 epoch: zxid >> 32,
                 zxid,
                 voters: 3,
+                ..Disk::default()
             });
         }
     }
@@ -289,4 +290,30 @@ fn a_wrong_backup_or_restore_is_refused_with_its_fix() {
         spec.repair.recoverFrom.zxid: is not a zxid; take it from status.copies
         spec.suspended: needs voters with volumes, and these have storage.ephemeral; remove it
     "#]].assert_eq(&table);
+}
+
+#[test]
+fn copies_of_the_files_can_be_chosen_if_a_voter_is_gone() {
+    let copied = |world: &mut Observed| {
+        survivors(&[(1, 0x100000005), (2, 0x100000007)])(world);
+        for disk in world.members.values_mut().filter_map(|it| it.disk.as_mut()) {
+            (disk.can_vote, disk.is_copy) = (false, disk.zxid > 0);
+        }
+    };
+    check_now("", "", copied, expect![[""]]);
+    let one_is_gone = |world: &mut Observed| {
+        copied(world);
+        member(world, 3).retired = true;
+    };
+    check_now("", "", one_is_gone, expect![[""]]);
+}
+
+#[test]
+fn without_volumes_an_observer_does_not_hold_up_a_new_history() {
+    let spec = "observers: {replicas: 1}, storage: {ephemeral: true}";
+    let emptied = |world: &mut Observed| {
+        survivors(&[(4, 0x100000005)])(world);
+        member(world, 4).pod.name = Some("demo-4".into());
+    };
+    check_now(spec, spec, emptied, expect![[""]]);
 }

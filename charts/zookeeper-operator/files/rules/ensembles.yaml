@@ -498,6 +498,17 @@ groups:
           description: The digest of its tree has differed from that of its leader in the last hour. Clients may have read wrong data, even if the member has repaired itself.
           runbook_url: docs/runbooks/ZooKeeperDigestMismatch.md
 
+      - alert: ZooKeeperWritesLost
+        expr: |-
+          (max by (namespace, ensemble, member) (
+            zookeeper_node_diverged_histories{ensemble!=""}
+          ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} has lost acknowledged writes
+          description: Member {{ $labels.member }} had writes that its leader lacks. It has set its files aside, and they may be the last copy. Do not delete its pod or its volume.
+          runbook_url: docs/runbooks/ZooKeeperWritesLost.md
+
       - alert: ZooKeeperCertificateEnding
         expr: |-
           min by (namespace, ensemble, member) (

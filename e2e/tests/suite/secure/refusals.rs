@@ -49,6 +49,7 @@ fn server_ports(server: &Server) -> [Port; 2] {
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
         wants_master: false,
+        identity: None,
     };
     let mut learner = BytesMut::new();
     Packet::ObserverInfo {
@@ -81,6 +82,7 @@ fn vote() -> Vec<u8> {
         peer_epoch: Epoch(0),
         version: Notification::VERSION,
         config: String::new(),
+        card: None,
     }
     .encode();
     [&(vote.len() as u32).to_be_bytes(), &vote[..]].concat()

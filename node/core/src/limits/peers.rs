@@ -28,6 +28,10 @@ pub const EPOCHS_AHEAD: i64 = 10_000;
 /// eleven years.
 pub const PROMOTION_EPOCHS: i64 = 100_000;
 
+/// The epochs whose origins a server remembers. One that was away for longer may take a history
+/// that has parted from its own for a later state of it.
+pub const LINEAGE_EPOCHS: usize = 64;
+
 /// How long a refused learner is kept waiting. Apache's would call again at once.
 pub const REFUSED_LEARNER_PAUSE: Duration = Duration::from_secs(3);
 

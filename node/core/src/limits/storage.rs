@@ -49,3 +49,6 @@ pub const SNAPSHOT_CANDIDATES: usize = 100;
 
 /// The most bytes of `zoo.cfg` or of a dynamic configuration file.
 pub const CONFIG_FILE_BYTES: u64 = 1024 * 1024;
+
+/// The histories that a server keeps because a leader has lacked some of their commits.
+pub const KEPT_HISTORIES: usize = 3;

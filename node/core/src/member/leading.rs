@@ -110,6 +110,15 @@ impl Member {
         }
     }
 
+    /// Lets no session return. Each ends after its timeout, when its client has given up its locks.
+    pub(super) fn evict_all_sessions(&mut self) {
+        if let Some(leading) = self.service.leading() {
+            for session in Vec::from_iter(leading.sessions.ids()) {
+                leading.sessions.evict(session);
+            }
+        }
+    }
+
     /// Ends expired sessions, and deletes expired containers and TTL nodes.
     pub(super) fn leader_tick(&mut self, cx: &mut Context<'_>) {
         // A session only expires once a quorum has reported which clients it heard from. Otherwise

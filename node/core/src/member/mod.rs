@@ -413,6 +413,7 @@ impl Member {
         match notice {
             Notice::Commit(proposal) => self.commit(cx, proposal),
             Notice::Serve { records_moves } => self.begin_route(cx, records_moves),
+            Notice::EvictSessions => self.evict_all_sessions(),
             Notice::StopServing => self.stop_serving(cx),
             Notice::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Notice::SyncReply => self.sync_reply(cx),

@@ -43,6 +43,9 @@ causes! {
         Protocol, "protocol", "it has sent a packet that the protocol does not allow here";
         TooOld, "too_old", "it runs a release before 0.6.0; upgrade to 0.6.0 first";
         SameId, "same_id", "it has this server's own id";
+        ForeignDisk, "foreign_disk", "its disk belongs to another ensemble";
+        Superseded, "superseded", "another disk has taken the place of its own";
+        SeatTaken, "seat_taken", "it has no vote yet, and a voter with its id is connected";
         OtherMembership, "other_membership", "its list of servers does not fit this server's";
         Reconfiguring, "reconfiguring", "it has no vote yet, and must wait for the end of a reconfiguration";
         EpochAhead, "epoch_ahead", "it has promised an epoch that is too far ahead";
@@ -68,6 +71,8 @@ causes! {
         Disk, "disk", "this server's disk is full or hangs";
         Protocol, "protocol", "the other side has broken the protocol";
         TooOld, "too_old", "the leader runs a release before 0.6.0; upgrade to 0.6.0 first";
+        ForeignDisk, "foreign_disk", "the leader belongs to another ensemble";
+        Superseded, "superseded", "another disk has taken the place of this server's";
         SourceBehind, "source_behind", "the source of this standby has lost data";
     }
 }

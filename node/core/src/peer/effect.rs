@@ -17,6 +17,7 @@ use super::cause::{DropCause, LeaveCause};
 use super::logged_diff::LoggedDiff;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::{Notification, PeerState};
+use crate::proto::identity::Identity;
 use crate::proto::quorum::{ForwardedRequest, Packet, Proposal, Route};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
@@ -156,6 +157,8 @@ pub enum Input {
     /// transaction was missing, and higher if the log could not be truncated there, in which case
     /// nothing was removed.
     Truncated(Zxid),
+    /// This identity of an [`Effect::NoteIdentity`] is on stable storage.
+    IdentityNoted(Box<Identity>),
     /// A new transaction on the leader. Its zxid must be `Peer::next_zxid`.
     Propose(Proposal),
     /// A request for the leader from a client of this learner.
@@ -347,8 +350,18 @@ pub enum Effect {
     /// Delete the proposed configuration. It will never be committed.
     ForgetNextConfig,
     /// The history is complete and on stable storage. Record that this server votes from now on,
-    /// also after a restart.
+    /// also after a restart, and with it the present identity.
     HistoryWhole,
+    /// Record the identity, and report [`Input::IdentityNoted`]. Nothing waits for that, and a
+    /// later one may take its place.
+    NoteIdentity(Box<Identity>),
+    /// The next [`LogCommand::Replace`] must set the present files aside instead of deleting them.
+    KeepHistory {
+        /// A committed transaction in them that the leader lacks.
+        committed: Zxid,
+        /// True if the administrator has accepted that loss.
+        is_accepted: bool,
+    },
     /// Log why this server does not vote.
     NotVoting(String),
     /// Log a problem that may need the administrator.
@@ -371,6 +384,8 @@ pub enum Effect {
     /// After this transaction, the tree differed from that of a quorum. Record that the files
     /// cannot be trusted, and start again. Nothing more may be carried out.
     StartOver(Zxid),
+    /// Another disk has taken the seat while this process ran: end it.
+    Superseded,
     /// An invariant is broken: end the process with this message.
     Halt(String),
 }
@@ -409,6 +424,9 @@ pub enum Notice {
         /// session.
         records_moves: bool,
     },
+    /// On a leader whose files are a copy: clients may have seen more than it has, so no session of
+    /// this history may go on.
+    EvictSessions,
     /// Stop serving clients: this server has no leader any more.
     StopServing,
     /// On the leader: a client has moved to a learner with its session.

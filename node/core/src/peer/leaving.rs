@@ -116,6 +116,12 @@ impl Roles {
             cx.effects.push(Notice::StopServing);
         }
         self.announce(cx, PeerState::Looking, None, why);
+        // A process that has run on while it was replaced must not take the seat back whenever its
+        // successor is away.
+        if std::mem::take(&mut cx.core.identities.is_superseded) && cx.core.has_served {
+            self.current = Role::Halted;
+            return cx.effects.push(Effect::Superseded);
+        }
         if cx.core.waits_for_log() {
             self.current = Role::Settling;
             return;

@@ -28,9 +28,9 @@ mod observer_master;
 mod query;
 pub(crate) mod site;
 mod timing;
+mod voting;
 mod zab;
 
-use crate::peer::cause::LeaveCause;
 pub use crate::peer::core::history_state;
 pub use crate::peer::core::history_state::Recovered;
 pub use crate::peer::core::standby::Standby;
@@ -39,14 +39,15 @@ pub use crate::peer::core::{PeerConfig, PeerOptions};
 use crate::peer::early::EarlyLearners;
 pub use crate::peer::effect::HOME;
 use crate::peer::effect::{Answer, Effect, Effects, Forward, Input, Leave, LinkId, Output};
-use crate::peer::election::{Elected, Election};
+use crate::peer::election::Election;
 use crate::peer::site::call::Call;
 use crate::peer::site::screen::screen;
 pub use crate::peer::timing::Timing;
 use crate::peer::zab::leader::Leader;
 use crate::peer::zab::learner::Learner;
 use crate::peer::zab::observer_master::ObserverMaster;
-use crate::proto::election::{Notification, PeerState};
+use crate::proto::election::PeerState;
+use crate::proto::identity::Identity;
 use crate::proto::quorum::{Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{ServerId, Time, Zxid};
@@ -281,6 +282,7 @@ impl Roles {
                 self.flushed(cx)?;
             }
             Input::Truncated(zxid) => self.truncated(cx, zxid)?,
+            Input::IdentityNoted(identity) => self.identity_noted(cx, *identity),
             Input::Propose(proposal) => self.propose(cx, proposal)?,
             Input::Forward(forward) => self.forward(cx, forward),
             Input::Answer { link, answer } => self.answer(cx, link, answer),
@@ -348,12 +350,9 @@ impl Roles {
     fn snapshot_lacks(&self, cx: &mut Context<'_>, link: LinkId, path: &str) -> Result<(), Leave> {
         match &self.current {
             Role::Observing(learner) if learner.link() == link => {
-                cx.core
-                    .refuse_source(cx.now, learner.leader(), path, cx.effects);
-                Err(Leave::look(
-                    LeaveCause::SourceBehind,
-                    "the source lacks data of this standby",
-                ))
+                Err(cx
+                    .core
+                    .refuse_source(cx.now, learner.leader(), path, cx.effects))
             }
             _ => Ok(()),
         }
@@ -426,100 +425,6 @@ impl Roles {
         }
     }
 
-    /// Handles a vote: takes part in the election, or answers with the outcome of the last one.
-    fn notification(&mut self, cx: &mut Context<'_>, from: ServerId, n: &Notification) {
-        // Either would answer as one that looks, and so be answered forever.
-        if from == cx.core.my_id || matches!(self.current, Role::Settling | Role::Calling(_)) {
-            return;
-        }
-        let is_first = cx.core.elections.heard_from.insert(from);
-        cx.core.note_role(from, n, is_first);
-        cx.core.note_list(from, n);
-        let is_voter = cx.core.configs.is_voter(from);
-        let state = self.state();
-        // Answer only servers that are looking for a leader. Two servers that have one would answer
-        // each other forever.
-        let asks = n.state == PeerState::Looking;
-        let Role::Looking(election) = &mut self.current else {
-            if asks {
-                let notification = cx.core.notification(
-                    from,
-                    state,
-                    cx.core.elections.round,
-                    cx.core.elections.vote,
-                );
-                cx.effects.push(Effect::Notify {
-                    to: from,
-                    notification,
-                });
-            }
-            return;
-        };
-        if cx.core.reconfig_enabled
-            && n.config != cx.core.configs.text()
-            && let Ok(config) = QuorumConfig::parse(&n.config)
-            && cx.core.configs.yields_to(config.version)
-            && cx.core.takes_config(&config)
-            // The sender may have got its vote while this server was down.
-            && (is_voter || config.is_voter(from))
-        {
-            let differs = !config.same_members(cx.core.configs.committed());
-            cx.core.activate_config(config.into(), cx.effects);
-            if differs {
-                self.look(cx, "received a newer configuration".into());
-                return;
-            }
-        }
-        if !is_voter {
-            if asks {
-                election.answer(cx, from);
-            }
-            return;
-        }
-        let elected = election.notification(cx, (from, is_first), n);
-        self.start_role(cx, elected);
-    }
-
-    /// Starts the role that the election assigned.
-    fn start_role(&mut self, cx: &mut Context<'_>, elected: Option<Elected>) {
-        let Some(Elected { vote, round }) = elected else {
-            return;
-        };
-        cx.core.elections.vote = vote;
-        cx.core.elections.round = round;
-        let early = self.early.take();
-        if vote.leader == cx.core.my_id {
-            self.announce(cx, PeerState::Leading, Some(vote.leader), "elected".into());
-            match Leader::start(cx) {
-                Ok(leader) => self.current = Role::Leading(leader),
-                Err(Leave::Look(_, why) | Leave::Resign(why) | Leave::Halt(why)) => {
-                    return self.look(cx, why);
-                }
-            }
-            for (link, packet) in early {
-                self.step(cx, Input::LinkUp(link));
-                if let Some(packet) = packet {
-                    self.step(cx, Input::Packet { link, packet });
-                }
-            }
-            return;
-        }
-        cx.effects
-            .extend(early.map(|(link, _)| Effect::CloseLink(link)));
-        let link = next_link(&mut self.links_dialled);
-        let state = if cx.core.only_observes() {
-            PeerState::Observing
-        } else {
-            PeerState::Following
-        };
-        self.announce(cx, state, Some(vote.leader), "elected".into());
-        let learner = Learner::start(cx, vote.leader, link);
-        self.current = match cx.core.only_observes() {
-            true => Role::Observing(learner),
-            false => Role::Following(learner),
-        };
-    }
-
     fn follow_home(
         &mut self,
         cx: &mut Context<'_>,
@@ -590,6 +495,15 @@ impl Roles {
                 Ok(())
             }
             Role::Looking(_) | Role::Calling(_) | Role::Halted => Ok(()),
+        }
+    }
+
+    fn identity_noted(&mut self, cx: &mut Context<'_>, identity: Identity) {
+        cx.core.identities.noted = identity;
+        match &mut self.current {
+            Role::Leading(leader) => leader.count_notes(cx),
+            Role::Following(learner) => learner.report_note(cx),
+            _ => {}
         }
     }
 

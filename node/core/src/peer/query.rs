@@ -12,6 +12,7 @@ use crate::peer::zab::leader::Leader;
 use crate::peer::zab::learner_link::LearnerLink;
 use crate::peer::zab::observer_master::ObserverMaster;
 use crate::proto::election::PeerState;
+use crate::proto::identity::Identity;
 use crate::quorum::config::QuorumConfig;
 use crate::quorum::configs::Configs;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -171,6 +172,18 @@ impl Peer {
     #[must_use]
     pub fn history_state(&self) -> HistoryState {
         self.core.history_state
+    }
+
+    /// The configured floor, if its history ends before that.
+    #[must_use]
+    pub fn falls_short_of(&self) -> Option<Zxid> {
+        Some(self.core.options.at_least).filter(|it| self.core.position() < *it)
+    }
+
+    /// Whose history it has.
+    #[must_use]
+    pub fn identity(&self) -> &Identity {
+        &self.core.identities.own
     }
 
     /// The last epoch that it promised to follow.

@@ -83,6 +83,8 @@ pub(crate) struct Net {
     /// Learners that do as Apache's: they get no pings before they serve, and wait `initLimit` for
     /// the history.
     pub(crate) learners_of_apache: BTreeSet<ServerId>,
+    /// True if followers do not tell their leaders whose disks were replaced.
+    pub(crate) hides_seats: bool,
     links: BTreeMap<End, End>,
     events: BTreeMap<(u64, u64), (ServerId, What)>,
     sequence: u64,
@@ -164,6 +166,7 @@ impl Net {
             refused: BTreeSet::new(),
             of_apache: BTreeSet::new(),
             learners_of_apache: BTreeSet::new(),
+            hides_seats: false,
             links: BTreeMap::new(),
             events: BTreeMap::new(),
             sequence: 0,
@@ -482,6 +485,7 @@ impl Net {
             Output::Effect(Effect::LeaderLost(why)) => {
                 self.servers.get_mut(&id).unwrap().lost.push(why)
             }
+            Output::Effect(Effect::NoteIdentity(it)) => inputs.push_back(Input::IdentityNoted(it)),
             Output::Effect(Effect::Halt(why)) => panic!("{id} halted: {why}"),
             other => self.change_tree(id, other, inputs),
         }
@@ -502,10 +506,11 @@ impl Net {
         let Some(other) = self.links.get(&(id, link)).copied() else {
             return;
         };
-        if let Packet::FollowerInfo { info, .. } = &mut packet
-            && self.learners_of_apache.contains(&id)
-        {
-            info.protocol = PROTOCOL_VERSION;
+        if let Packet::FollowerInfo { info, .. } = &mut packet {
+            info.identity.take_if(|_| self.hides_seats);
+            if self.learners_of_apache.contains(&id) {
+                (info.protocol, info.identity) = (PROTOCOL_VERSION, None);
+            }
         }
         if !self.both_ways(id, other.0) {
             let after_ms = unacknowledged_ms(link);

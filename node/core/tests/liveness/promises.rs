@@ -35,6 +35,7 @@ pub(crate) fn power_off(net: &mut Net, id: ServerId) -> Recovered {
         current_epoch: peer(net, id).current_epoch(),
         last_zxid: peer(net, id).last_logged(),
         recent: net.servers[&id].applied.iter().map(proposal).collect(),
+        identity: peer(net, id).identity().clone(),
         ..Recovered::default()
     };
     net.kill(id);
@@ -276,6 +277,8 @@ fn chooses_an_epoch(net: &mut Net, epoch: Epoch) {
 #[test]
 fn an_epoch_that_nobody_could_tell_of_costs_no_write() {
     let mut net = led_by_the_leader();
+    // Otherwise the candidate would hear that the promise is void. Apache's servers do not tell.
+    net.hides_seats = true;
     let epoch = peer(&net, LEADER).current_epoch();
 
     net.block_both(CANDIDATE, LEADER);

@@ -111,6 +111,7 @@ fn vote(from: i64, leader: i64) -> Input {
             peer_epoch: Epoch(0),
             version: Notification::VERSION,
             config: String::new(),
+            card: None,
         },
     }
 }

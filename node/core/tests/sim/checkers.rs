@@ -1,5 +1,7 @@
 //! The invariants that must hold in every run, named as in the TLA+ specification of the protocol.
 
+mod losses;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -90,6 +92,8 @@ pub(crate) struct Checkers {
     evicted: BTreeSet<SessionId>,
     /// The zxid at which standbys have taken over.
     promoted_at: Option<Zxid>,
+    /// Committed transactions that the voters have lost without anybody's consent.
+    vanished: BTreeSet<Zxid>,
 }
 
 impl Checkers {
@@ -122,6 +126,7 @@ impl Checkers {
             begun: BTreeSet::new(),
             evicted: BTreeSet::new(),
             promoted_at: None,
+            vanished: BTreeSet::new(),
         }
     }
 
@@ -132,24 +137,6 @@ impl Checkers {
     /// True if nobody may be told that this session has expired.
     pub(crate) fn must_live(&self, session: SessionId) -> bool {
         self.model.sessions.contains(&session) && !self.evicted.contains(&session)
-    }
-
-    /// Records a promotion at `at`. Only the transactions up to `last` stay committed.
-    pub(crate) fn promote(&mut self, at: Zxid, last: Zxid) {
-        let kept = std::mem::take(&mut self.zxids);
-        (self.replica, self.model) = (Tree::new().replica, Model::default());
-        self.committed.clear();
-        self.last_cxid.clear();
-        self.begun.clear();
-        self.promoted_at = Some(at);
-        for zxid in kept.into_iter().take_while(|zxid| *zxid <= last) {
-            self.commit(ServerId(0), &self.logged[&zxid].clone());
-        }
-    }
-
-    /// True if a promotion has left this zxid behind.
-    pub(crate) fn is_lost(&self, zxid: Zxid) -> bool {
-        self.promoted_at.is_some_and(|at| at < zxid) && self.at(zxid).is_none()
     }
 
     /// The committed transactions.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use node_core::member::config_in;
 use node_core::peer::Recovered;
 use node_core::peer::history_state::HistoryState;
+use node_core::proto::identity::Identity;
 use node_core::proto::quorum::Proposal;
 use node_core::proto::txn::TxnEntry;
 use node_core::quorum::config::QuorumConfig;
@@ -20,12 +21,14 @@ use node_storage::StorageError;
 use node_storage::dirs::DataDirs;
 use node_storage::epoch::{self, EpochFiles};
 use node_storage::files::FileSystem;
+use node_storage::identity::IdentityFile;
+use node_storage::marks::Marks;
 use node_storage::shipping::Committed;
 use node_storage::simulated::{Keep, SECTOR, SimDisk};
 use node_storage::snapshot::{SnapshotTrailer, SnapshotWriter, disputed};
 use node_storage::store::{self, StoreOptions};
 use node_storage::txn_log::{LogOptions, TxnLog};
-use node_storage::{mismatch, recovery, retention};
+use node_storage::{kept, mismatch, recovery, retention};
 
 use crate::rng::Rng;
 
@@ -105,11 +108,13 @@ struct Open {
     dirs: DataDirs,
     epochs: EpochFiles,
     log: TxnLog,
+    marks: Marks,
+    identity: IdentityFile,
 }
 
 #[derive(Default)]
 pub(crate) struct Disk {
-    sim: SimDisk,
+    pub(crate) sim: SimDisk,
     open: Option<Open>,
     pub(crate) current_epoch: Epoch,
     pub(crate) config: Option<QuorumConfig>,
@@ -132,6 +137,8 @@ pub(crate) struct Disk {
     base: Zxid,
     /// True if the server relies on this disk.
     counts: bool,
+    /// True if its files are a copy, and no quorum has been in step with them.
+    pub(crate) is_copy: bool,
 }
 
 fn options(recent: usize, is_new: bool, others: bool) -> StoreOptions {
@@ -143,6 +150,8 @@ fn options(recent: usize, is_new: bool, others: bool) -> StoreOptions {
         trust_empty: is_new.then_some(true),
         others,
         is_reconfiguring: false,
+        has_witness: false,
+        ensemble: None,
         is_alone: false,
         recent,
         recent_bytes: usize::MAX,
@@ -204,7 +213,9 @@ impl Disk {
         }
         (self.began, self.is_kept) = (true, true);
         self.counts = opened.history_state == HistoryState::Whole;
-        let log = TxnLog::open(opened.dirs.log_dir(), log_options())?.with_marks(opened.marks)?;
+        self.is_copy = opened.history_state == HistoryState::Copied;
+        let marks = opened.marks;
+        let log = TxnLog::open(opened.dirs.log_dir(), log_options())?.with_marks(marks.clone())?;
         let epochs = opened.epochs.epochs();
         self.current_epoch = epochs.current;
         let last = opened.replica.last_zxid();
@@ -222,8 +233,12 @@ impl Disk {
             recent: opened.recent.into_iter().skip(skipped).collect(),
             last_seen_config: config_in(tree.replica.tree()),
             history_state: opened.history_state,
+            committed: marks.known().committed,
+            identity: opened.identity,
         };
         self.open = Some(Open {
+            identity: IdentityFile::new(opened.dirs.snap_dir()),
+            marks,
             dirs: opened.dirs,
             epochs: opened.epochs,
             log,
@@ -267,8 +282,15 @@ impl Disk {
         let dirs = DataDirs::open_on(files, data, log, true)?;
         let (marks, epochs) = store::empty(&dirs)?;
         let epochs = epochs.with_marks(&marks)?;
-        let log = TxnLog::open(dirs.log_dir(), log_options())?.with_marks(marks)?;
-        self.open = Some(Open { dirs, epochs, log });
+        let log = TxnLog::open(dirs.log_dir(), log_options())?.with_marks(marks.clone())?;
+        let identity = IdentityFile::new(dirs.snap_dir());
+        self.open = Some(Open {
+            dirs,
+            epochs,
+            log,
+            marks,
+            identity,
+        });
         self.is_kept = true;
         Ok(())
     }
@@ -325,13 +347,36 @@ impl Disk {
     }
 
     /// Marks the history as complete again.
-    pub(crate) fn trust(&mut self) -> Result<(), StorageError> {
+    pub(crate) fn trust(&mut self, identity: Identity) -> Result<(), StorageError> {
         if let Some(open) = &self.open {
-            store::trust(&open.dirs, TreeOptions::default())?;
+            open.identity.set(identity);
+            open.identity.save()?;
+            store::trust(&open.dirs, &open.marks, TreeOptions::default())?;
         }
         self.is_spoilt = false;
-        self.counts = true;
+        (self.counts, self.is_copy) = (true, false);
         Ok(())
+    }
+
+    pub(crate) fn note_identity(&mut self, identity: Identity) {
+        self.open().identity.set(identity);
+    }
+
+    /// Writes the last identity. Like the server, it goes on if that fails.
+    pub(crate) fn save_identity(&mut self) -> Option<Identity> {
+        self.open().identity.save().ok()
+    }
+
+    pub(crate) fn note_committed(&self, zxid: Zxid) {
+        self.open.iter().for_each(|open| open.marks.committed(zxid));
+    }
+
+    pub(crate) fn keep_history(
+        &mut self,
+        committed: Zxid,
+        is_accepted: bool,
+    ) -> Result<(), StorageError> {
+        kept::order(self.open().dirs.snap_dir(), committed, is_accepted).map(drop)
     }
 
     /// True if everything that the peer asked for is on disk, except for transactions after `end`.
@@ -510,6 +555,12 @@ impl Disk {
     /// Makes the disk work again.
     pub(crate) fn heal(&self) {
         self.sim.set_faults(|faults| *faults = Default::default());
+    }
+
+    /// Puts other files in while the server is down, and returns the former ones.
+    pub(crate) fn swap(&mut self, files: SimDisk) -> SimDisk {
+        self.base = Zxid::ZERO;
+        std::mem::replace(&mut self.sim, files)
     }
 
     /// Deletes everything while the server is down.

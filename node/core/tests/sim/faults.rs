@@ -214,7 +214,7 @@ impl World {
 
     /// Damages a server's disk, if the others can spare it.
     fn spoil(&mut self, fault: Fault, id: ServerId) {
-        if !self.can_spare(id) {
+        if !self.can_spare(id) || self.protected.contains(&id) {
             return;
         }
         if fault == Fault::EmptyDisk {
@@ -231,7 +231,7 @@ impl World {
         self.spoilt(id).wipe();
     }
 
-    fn spoilt(&mut self, id: ServerId) -> &mut Disk {
+    pub(crate) fn spoilt(&mut self, id: ServerId) -> &mut Disk {
         // Only the process is killed. If the power failed too, the disk could lose its record of
         // what is missing, which no server could notice.
         self.stop(id, false);

@@ -22,6 +22,7 @@ mod disputes;
 mod disturbance;
 mod extensions;
 mod failover;
+mod effects;
 mod faults;
 mod grants;
 mod innocence;
@@ -48,6 +49,7 @@ mod service;
 mod sessions;
 mod shipper;
 mod sites;
+mod slips;
 mod slow_sites;
 mod standby;
 mod stories;
@@ -165,6 +167,15 @@ fn sites_on_bad_links_serve_readers_and_keep_no_lock_of_the_dead() {
     let default = 0..depth::pick(4, 200);
     run_all(seeds(default), time_limit(), |seed| {
         slow_sites::run(seed, traced)
+    });
+}
+
+#[test]
+fn no_disk_copy_or_twin_replaces_the_data() {
+    let traced = setting("SIM_TRACE").is_some();
+    let default = 0..depth::pick(depth::QUICK_CASES, 400);
+    run_all(seeds(default), time_limit(), |seed| {
+        slips::run(seed, traced)
     });
 }
 

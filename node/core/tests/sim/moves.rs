@@ -93,6 +93,8 @@ fn who_asks_for_a_session_before_it_begins_does_not_get_it() {
         ..THREE
     };
     for_each_seed(0..20, &setup, |world| {
+        // A session that a client has begun by itself would get the next id.
+        world.clients.iter_mut().for_each(|it| it.rest(1_000_000));
         settle(world);
         world.mood = Mood::Quiet;
         let leader = world.leader().unwrap();

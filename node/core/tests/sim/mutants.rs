@@ -21,6 +21,7 @@ mod damage;
 mod disk;
 mod disputes;
 mod disturbance;
+mod effects;
 mod faults;
 mod grants;
 mod innocence;
@@ -41,6 +42,7 @@ mod scenario;
 mod service;
 mod shipper;
 mod sites;
+mod slips;
 mod slow_sites;
 mod standby;
 mod stories;
@@ -165,6 +167,18 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
             innocence::run(seed, traced)
         }
         (None, Mutant::LagStopsReads | Mutant::LagKeepsLocks) => slow_sites::run(seed, traced),
+        (
+            None,
+            Mutant::ForeignDiskCounts
+            | Mutant::TwinsCount
+            | Mutant::SeatNeedsNoQuorum
+            | Mutant::LeaderAsksNobodyForSeats
+            | Mutant::CopiesHearNobody
+            | Mutant::FloorIsIgnored
+            | Mutant::EmptyVotersIgnoreObservers
+            | Mutant::CommitsAreDeleted
+            | Mutant::LineageIsIgnored,
+        ) => slips::run(seed, traced),
         (None, Mutant::GrantsLag) => grants::run(seed, traced),
         (None, Mutant::RestoreOutlivesLeader) => restore::run(seed, traced),
         (

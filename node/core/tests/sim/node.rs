@@ -244,6 +244,7 @@ impl World {
         let node = self.nodes.get_mut(&id).unwrap();
         let Some(server) = &node.server else { return };
         if let Some(newest) = server.member().peer().last_shippable() {
+            node.disk.note_committed(newest);
             self.counts.shipped += node.shipper.ship(now, newest, &node.disk, &self.checkers);
         }
         let deadline = server.member().next_deadline().0.min(u64::MAX / 2000);
@@ -479,68 +480,7 @@ impl World {
         }
     }
 
-    fn execute_locally(&mut self, id: ServerId, effect: Effect) {
-        let node = self.nodes.get_mut(&id).unwrap();
-        match effect {
-            Effect::InstallSnapshot {
-                link,
-                zxid,
-                rest,
-                compare_after,
-                ..
-            } => {
-                node.has_copied = true;
-                let tree = node.received.remove(&link).unwrap();
-                assert_eq!(tree.replica.last_zxid(), zxid);
-                self.install(id, tree, rest, compare_after);
-            }
-            Effect::KeepData => {
-                let opened = node.disk.open_anew();
-                self.must_be_saved(id, opened);
-            }
-            Effect::SaveAcceptedEpoch(epoch) => {
-                let saved = node.disk.save_accepted(epoch);
-                self.must_be_saved(id, saved);
-            }
-            Effect::SaveCurrentEpoch(epoch) => self.save_current_epoch(id, epoch),
-            Effect::HistoryWhole => {
-                self.checkers.counts_again(id);
-                let saved = node.disk.trust();
-                self.must_be_saved(id, saved);
-            }
-            Effect::Warn(line) => {
-                node.has_named_a_tie |= line.contains("nothing is discarded");
-                node.warning = line;
-            }
-            Effect::Dropped { learner, cause } => node.dropped.push((learner, cause)),
-            Effect::Left(cause) => node.left.push(cause),
-            Effect::NotVoting(_) | Effect::LeaderLost(_) => {}
-            Effect::SaveConfig(config) => {
-                self.checkers.is_configured(&config);
-                node.disk.config = Some((*config).clone());
-                node.disk.next_config = None;
-            }
-            Effect::ForgetNextConfig => node.disk.next_config = None,
-            Effect::SaveNextConfig(config) => node.disk.next_config = Some((*config).clone()),
-            Effect::RoleChanged(role) => self.role_changed(id, &role),
-            Effect::NoteMismatch(differs) => {
-                let noted = node.disk.note_mismatch(differs);
-                self.must_be_saved(id, noted);
-            }
-            Effect::StartOver(zxid) => self.start_over(id, zxid),
-            Effect::Halt(why) => panic!("server {id} halted: {why}"),
-            Effect::Notify { .. }
-            | Effect::Probe(_)
-            | Effect::Dial { .. }
-            | Effect::CloseLink(_)
-            | Effect::Send { .. }
-            | Effect::CheckLog { .. }
-            | Effect::SendBacklog { .. }
-            | Effect::SendSnapshot { .. } => unreachable!("these are for the network"),
-        }
-    }
-
-    fn save_current_epoch(&mut self, id: ServerId, epoch: Epoch) {
+    pub(crate) fn save_current_epoch(&mut self, id: ServerId, epoch: Epoch) {
         let node = self.nodes.get_mut(&id).unwrap();
         let server = node.server.as_ref().unwrap();
         let end = node
@@ -562,7 +502,7 @@ impl World {
         self.must_be_saved(id, saved);
     }
 
-    fn role_changed(&mut self, id: ServerId, role: &RoleInfo) {
+    pub(crate) fn role_changed(&mut self, id: ServerId, role: &RoleInfo) {
         self.checkers.role_changed(id, role);
         assert!(
             !self.bandwidth.is_fair || !role.why.contains("much faster"),
@@ -575,6 +515,7 @@ impl World {
         if !node.leads {
             return;
         }
+        let is_copy = node.disk.is_copy;
         let history = node.tree.history.iter().copied().chain(node.unapplied());
         let history: Vec<Zxid> = history.collect();
         let exempt = self.exempt(role.epoch);
@@ -583,6 +524,9 @@ impl World {
         let last = last.unwrap_or_default();
         self.checkers.begins_with_quorum(id, configs, last, &exempt);
         self.checkers.leader_established(id, role.epoch, &history);
+        if is_copy {
+            self.checkers.evicts_all();
+        }
     }
 
     /// Servers that may have acknowledged more of an epoch than is on their disks now: the disks

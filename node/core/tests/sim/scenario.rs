@@ -1,5 +1,6 @@
 //! Complete runs: an ensemble, random faults, and the recovery after them.
 
+use node_core::peer::history_state::HistoryState;
 use node_core::zxid::{ServerId, Zxid};
 
 use crate::availability::changes_without_a_voter;
@@ -214,7 +215,9 @@ pub(crate) fn heal(world: &mut World) {
 /// server loses its disk, and the leader, before it knows, removes another voter. Only an
 /// administrator could then decide which data counts.
 pub(crate) fn has_lost_its_quorum(world: &World) -> bool {
-    let votes = |id: ServerId| world.nodes.get(&id).is_some_and(|node| node.disk.votes());
+    // A disk does not record that another one has taken its seat.
+    let has_seat = |id| !world.is_up(id) || world.peer(id).history_state() == HistoryState::Whole;
+    let votes = |id| world.nodes.get(&id).is_some_and(|node| node.disk.votes()) && has_seat(id);
     let voters = world.nodes.values().filter(|node| node.disk.votes());
     let mut members = voters.filter_map(|node| node.member());
     members.any(|member| !member.peer().configs().is_quorum(votes))

@@ -2,6 +2,7 @@
 
 use node_core::member::work::Work;
 use node_core::peer::effect::{Effect, Input};
+use node_core::proto::identity::{Identity, IdentityMessage};
 use node_core::proto::quorum::Packet;
 
 pub(crate) fn brief_input(input: &Input) -> String {
@@ -15,6 +16,7 @@ pub(crate) fn brief_input(input: &Input) -> String {
             format!("vote of {from}: {state:?} {leader} ({epoch}, {zxid}) round {round}")
         }
         Input::Packet { packet, .. } => brief_packet(packet),
+        Input::IdentityNoted(_) => "IdentityNoted".into(),
         Input::LinkUp(_) => "LinkUp".into(),
         Input::LinkDown(_) => "LinkDown".into(),
         other => format!("{other:?}"),
@@ -24,6 +26,7 @@ pub(crate) fn brief_input(input: &Input) -> String {
 fn brief_packet(packet: &Packet) -> String {
     match packet {
         Packet::NewLeader { epoch, .. } => format!("NewLeader {epoch}"),
+        Packet::Identity(IdentityMessage::Record(it)) => brief_identity(it),
         Packet::LeaderInfo { epoch, .. } => format!("LeaderInfo {epoch}"),
         Packet::FollowerInfo {
             accepted_epoch,
@@ -35,6 +38,18 @@ fn brief_packet(packet: &Packet) -> String {
         } => format!("ObserverInfo of {}, {accepted_epoch}", info.id),
         other => format!("{other:?}"),
     }
+}
+
+fn brief_identity(identity: &Identity) -> String {
+    let Identity {
+        ensemble, seats, ..
+    } = identity;
+    let state = if ensemble.is_settled {
+        "settled"
+    } else {
+        "proposed"
+    };
+    format!("Identity {:x} {state} {seats:?}", ensemble.number)
 }
 
 pub(crate) fn brief_effect(effect: &Effect) -> String {
@@ -51,6 +66,11 @@ pub(crate) fn brief_effect(effect: &Effect) -> String {
             packet: Packet::NewLeader { epoch, .. },
             ..
         } => format!("send NewLeader {epoch}"),
+        Effect::Send {
+            packet: packet @ Packet::Identity(_),
+            ..
+        } => format!("send {}", brief_packet(packet)),
+        Effect::NoteIdentity(it) => format!("Note{}", brief_identity(it)),
         Effect::Send { packet, .. } => format!("send {packet:?}"),
         Effect::SaveConfig(config) => format!("SaveConfig {}", config.version),
         Effect::SaveNextConfig(config) => format!("SaveNextConfig {}", config.version),

@@ -83,6 +83,10 @@ pub(crate) struct World {
     pub(crate) net: Network,
     pub(crate) bandwidth: Bandwidth,
     pub(crate) damage: Damage,
+    /// True if disks may be another ensemble's, or may return after they were replaced.
+    pub(crate) has_slips: bool,
+    /// Servers whose files neither rot nor are emptied.
+    pub(crate) protected: BTreeSet<ServerId>,
     /// A server that clients prefer until the given time.
     pub(crate) lure: Option<(ServerId, u64)>,
     /// Records what clients did and saw.
@@ -170,6 +174,8 @@ impl World {
             net: Network::default(),
             bandwidth: Bandwidth::default(),
             damage: Damage::default(),
+            has_slips: false,
+            protected: BTreeSet::new(),
             lure: None,
             recorder: Recorder::default(),
             trace: None,
@@ -280,6 +286,7 @@ impl World {
         let options = PeerOptions {
             standby: node.standby,
             is_site: node.is_site,
+            entropy: time * 1000 + id.0 * 2,
             ..self.options
         };
         let mut peer = Peer::with_options(config, options, recovered, now);

@@ -159,6 +159,7 @@ fn vote(round: i64) -> Notification {
         peer_epoch: Epoch(0),
         version: Notification::VERSION,
         config: String::new(),
+        card: None,
     }
 }
 

@@ -113,6 +113,15 @@ impl FileSystem for DryRun {
         self.real.free_bytes(dir)
     }
 
+    fn birth(&self, path: &Path) -> io::Result<u64> {
+        let origin = self.draft(path, Open::Existing)?.lock().rest.1.clone();
+        match self.real.birth(&origin) {
+            // The start would have created it.
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
+            birth => birth,
+        }
+    }
+
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         self.real.canonical(path)
     }

@@ -24,6 +24,8 @@ pub struct SimDisk(Arc<Mutex<State>>);
 struct State {
     files: BTreeMap<u64, Content>,
     next_file: u64,
+    /// The [births](FileSystem::birth) that are not the file's number.
+    births: BTreeMap<u64, u64>,
     /// Visible names, and durable names.
     names: Names,
     lasting: Names,
@@ -199,13 +201,22 @@ impl SimDisk {
         state.files.get(file).map(|content| content.seen.clone())
     }
 
-    /// A separate disk with the same content.
+    /// Lets a file pass for another one, as if a mount had brought that here.
+    pub fn set_birth(&self, path: &Path, birth: u64) {
+        let mut state = self.0.lock();
+        if let Some(file) = state.names.get(path.as_os_str()).copied() {
+            state.births.insert(file, birth);
+        }
+    }
+
+    /// A separate disk with the same content, like a snapshot of the device.
     #[must_use]
     pub fn duplicate(&self) -> Self {
         let state = self.0.lock();
         Self(Arc::new(Mutex::new(State {
             files: state.files.clone(),
             next_file: state.next_file,
+            births: state.births.clone(),
             names: state.names.clone(),
             lasting: state.lasting.clone(),
             renamed: state.renamed.clone(),
@@ -433,6 +444,7 @@ impl FileSystem for SimDisk {
             return Err(ErrorKind::NotFound.into());
         }
         let names = state.names.keys().map(Path::new);
+        let names = names.chain(state.dirs.iter().map(PathBuf::as_path));
         let names = names.filter(|path| parent(path) == dir);
         Ok(names
             .filter_map(|path| path.file_name()?.to_str().map(str::to_owned))
@@ -466,6 +478,15 @@ impl FileSystem for SimDisk {
 
     fn free_bytes(&self, _dir: &Path) -> io::Result<u64> {
         Ok(self.0.lock().free())
+    }
+
+    fn birth(&self, path: &Path) -> io::Result<u64> {
+        let state = self.0.lock();
+        let file = state
+            .names
+            .get(path.as_os_str())
+            .ok_or(ErrorKind::NotFound)?;
+        Ok(*state.births.get(file).unwrap_or(file))
     }
 
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {

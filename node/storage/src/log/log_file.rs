@@ -11,8 +11,9 @@
 //! - Only zeros follow. They are the reserved rest of the file.
 //!
 //! If the power fails while several records are being flushed, any of their sectors may be on disk,
-//! so a whole record can follow a broken one. To tell that from damage, the file's header says
-//! where a recent flush began. It does so in the field of Apache's `dbid`, which nobody reads.
+//! so a whole record can follow a broken one. To tell that from damage, a [`trailer`] says where
+//! the last flush began. In case the file is cut off, its header says where a recent one did. It
+//! does so in the field of Apache's `dbid`, which nobody reads.
 
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ use node_core::zxid::Zxid;
 
 use crate::StorageError;
 use crate::disk::files::{Dir, Stream};
+use crate::log::trailer::{self, SECTOR};
 use crate::notes::marks;
 use node_core::limits;
 
@@ -39,8 +41,6 @@ const END_OF_RECORD: u8 = b'B';
 pub(crate) const RECORD_OVERHEAD: usize = RECORD_HEADER + 1;
 /// Length of a transaction's header: session, cxid, zxid, time, type.
 const TXN_HEADER: usize = 32;
-/// Unit that a disk writes completely or not at all.
-const SECTOR: u64 = 512;
 /// Size of an allocation that small entries share when they are read.
 const ROOM: usize = 8 * 1024;
 
@@ -300,12 +300,16 @@ impl LogFileReader {
     /// `extent` is the offset of its end and its last byte, if its length can be believed.
     fn ending(&mut self, what: String, extent: Option<(u64, u8)>) -> Result<Next, StorageError> {
         let start = self.position;
-        let Some(tail) = self.tail(start)? else {
+        let Some(mut tail) = self.tail(start)? else {
             return Err(self.damaged(
                 start,
                 format!("{what}, and more data follows than a crash can leave behind"),
             ));
         };
+        if let Some(begin) = trailer::take(start, &mut tail).filter(|begin| start < *begin) {
+            let what = format!("{what}, though the file was flushed up to byte {begin}");
+            return Err(self.damaged(start, what));
+        }
         if tail.is_empty() {
             return Ok(Next::End(Ending::Clean));
         }

@@ -172,7 +172,7 @@ impl LogReader {
         if let Some((file, what)) = self.unfinished.take() {
             tracing::warn!(
                 file = %file.path().display(), offset = file.position(), what, last = %self.last,
-                "the transaction log ends with a batch that a crash cut off before it was flushed; it was never acknowledged, and is ignored"
+                "the last flush of the transaction log is incomplete, as a crash leaves it, and is ignored from here on. It was not acknowledged, unless the disk has damaged it since"
             );
         }
         Ok(None)

@@ -2,4 +2,5 @@
 
 pub mod log_file;
 pub mod log_reader;
+mod trailer;
 pub mod txn_log;

@@ -7,21 +7,24 @@
 //! ([`StorageError::is_full`]) the same call may be repeated. Then nothing was done, or nothing
 //! that cannot be done twice.
 
+mod install;
 mod open_file;
 
 use std::path::Path;
 use std::time::Duration;
 
 use node_core::limits;
-use node_core::zxid::{Epoch, Zxid};
+use node_core::zxid::Zxid;
 
 use crate::disk::dirs::{self, DataFile};
 use crate::disk::files::{Dir, Open};
 use crate::log::log_file::{BEGIN_MARK_AT, LogFileReader, Next, begin_mark, put_record};
+use crate::log::trailer;
+use crate::notes::keeper;
 use crate::notes::log_ends::{self, End};
 use crate::notes::marks::{self, Marks};
-use crate::notes::{keeper, not_voting, standalone};
 use crate::{StorageError, snapshot};
+pub use install::finish_install;
 use open_file::OpenFile;
 
 /// Options for writing the log.
@@ -136,6 +139,7 @@ impl TxnLog {
         }
         // Opening the log has flushed it.
         marks.flushed(self.last);
+        marks.set_open(true);
         marks.record_flushes(self.options.force_sync);
         marks.flush()?;
         Ok(self)
@@ -170,9 +174,10 @@ impl TxnLog {
     pub fn close(&mut self) -> Result<(), StorageError> {
         self.close_file();
         self.restore_notes()?;
-        self.marks
-            .as_ref()
-            .map_or(Ok(()), |marks| may_lag(marks.flush()))
+        self.marks.as_ref().map_or(Ok(()), |marks| {
+            marks.set_open(false);
+            may_lag(marks.flush())
+        })
     }
 
     /// Last transaction in the log, including those that wait for a flush; zero if the log is
@@ -377,14 +382,18 @@ impl TxnLog {
         if self.options.force_sync && !open.published {
             open.mark_begin()?;
         }
-        open.file
-            .write_at(&self.buffer, open.position)
-            .map_err(StorageError::io("write", &open.path))?;
+        if self.options.force_sync {
+            trailer::put(open.position, &mut self.buffer);
+        }
+        let written = open.file.write_at(&self.buffer, open.position);
+        let with_trailer = self.buffer.len() as u64;
+        self.buffer.truncate(needed as usize);
+        written.map_err(StorageError::io("write", &open.path))?;
         let is_first = !open.published;
         let sync_time = if self.options.force_sync {
             // After the records, which must get the last free blocks of a disk that cannot reserve
             // any.
-            open.write_zeros(needed)?;
+            open.write_zeros(with_trailer)?;
             open.sync(&self.dir)?
         } else {
             Duration::ZERO
@@ -507,46 +516,6 @@ impl TxnLog {
         self.dir.sync()?;
         Ok(Zxid::ZERO)
     }
-}
-
-/// Carries out an installation that [`TxnLog::install`] has begun, or continues it after a crash.
-pub fn finish_install(log_dir: &Dir, snap_dir: &Dir, at: Zxid) -> Result<(), StorageError> {
-    let new = snapshot::new_path(snap_dir, at);
-    let path = dirs::data_path(snap_dir, dirs::SNAPSHOT, at);
-    let waits = snapshot::exists(snap_dir, &new)?;
-    let (logs, snapshots) = (dirs::log_files(log_dir)?, dirs::snapshot_files(snap_dir)?);
-    let newest = logs.iter().chain(&snapshots).map(|file| file.zxid).max();
-    // No other server has this data, and a person may have begun the ensemble without it by
-    // mistake.
-    let was_alone = newest.is_some_and(|zxid| zxid > Zxid::ZERO && zxid.epoch() == Epoch(0));
-    if was_alone {
-        tracing::error!(
-            "this server has run alone, and others have begun an ensemble without its data: that data is kept under names that begin with {}, until you remove it",
-            standalone::KEPT
-        );
-    }
-    let give_up = |dir: &Dir, file: &DataFile| match file.path.file_name() {
-        Some(name) if was_alone => {
-            not_voting::keep(dir, standalone::KEPT, &name.to_string_lossy())?;
-            // One at a time, so that after a crash the remaining files still show that the server
-            // was standalone.
-            dir.sync()
-        }
-        _ => dir.remove(&file.path),
-    };
-    log_ends::cut(log_dir, Zxid(-1))?;
-    let old = snapshots.iter().filter(|file| waits || file.zxid != at);
-    old.into_iter()
-        .try_for_each(|file| give_up(snap_dir, file))?;
-    snap_dir.sync()?;
-    logs.iter()
-        .rev()
-        .try_for_each(|file| give_up(log_dir, file))?;
-    log_dir.sync()?;
-    if waits {
-        snap_dir.publish(&new, &path)?;
-    }
-    Ok(())
 }
 
 /// Shortens a log file durably, and makes its header agree.

@@ -153,6 +153,13 @@ pub fn flush_shown(dir: &Dir) -> Result<(), StorageError> {
     dir.sync()
 }
 
+/// Removes the epoch files, so that only the marks count. The next start writes them again.
+pub(crate) fn remove(dir: &Dir) -> Result<(), StorageError> {
+    [ACCEPTED, CURRENT]
+        .into_iter()
+        .try_for_each(|name| dir.discard(name))
+}
+
 /// The content of an epoch file, if it exists.
 type Text = Option<String>;
 

@@ -16,7 +16,7 @@ use crate::disk::dirs::DataDirs;
 use crate::disk::files::Dir;
 use crate::notes::log_place::{self, Link};
 use crate::notes::marks::{self, Marks};
-use crate::notes::{log_ends, not_voting, standalone};
+use crate::notes::{identity, log_ends, not_voting, standalone};
 
 /// See the module.
 #[derive(Debug)]
@@ -86,7 +86,9 @@ impl Keeper {
     pub fn touch(&self) -> Result<(), StorageError> {
         let own = self.notes.iter().map(|note| (&note.dir, note.name));
         let of_log = [marks::FILE, log_ends::FILE].map(|name| (&self.log_dir, name));
+        let identity = (&self.notes[0].dir, identity::FILE);
         own.chain(of_log)
+            .chain([identity])
             .try_for_each(|(dir, name)| dir.touch(name))
     }
 }

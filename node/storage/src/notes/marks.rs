@@ -6,13 +6,16 @@
 //! may claim too little, because the log's mark is not flushed by itself while the log grows. Every
 //! mark is written to two places. Each is smaller than a sector, so an interrupted write leaves the
 //! other one intact. Apache's server does not know the file and leaves it alone.
+//!
+//! Hints stand behind the first place, with a checksum of their own. A start does without them.
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use node_core::zxid::{Epoch, Zxid};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::Note;
 use crate::StorageError;
@@ -32,6 +35,12 @@ const RECORDS_FLUSHES: u64 = 0x8000;
 const IS_FILE_OURS: u64 = 0x80_0000;
 const FIELDS: usize = 7;
 const BYTES: usize = (FIELDS + 1) * 8;
+/// The hints: [`Known::committed`], the file's own birth, flags, and a checksum.
+const HINTS: std::ops::Range<usize> = BYTES..BYTES + 32;
+/// Flag for [`Known::is_copy`].
+const IS_COPY: u64 = 1;
+/// Flag for [`Known::is_open`].
+const IS_OPEN: u64 = 2;
 
 /// The epochs of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,6 +73,13 @@ pub struct Known {
     pub records_flushes: bool,
     /// True if the log file that holds `flushed` is known to record its flushes, too.
     pub is_file_ours: bool,
+    /// The history is known to be committed up to here. This may lag.
+    pub committed: Zxid,
+    /// True if these marks were written to another file than the one that holds them, and the
+    /// server has not been in step with a quorum since.
+    pub is_copy: bool,
+    /// True from a start until an orderly stop.
+    pub is_open: bool,
 }
 
 impl Known {
@@ -84,12 +100,18 @@ impl Known {
 
 /// The file, open for writing. Clones share it.
 #[derive(Clone, Debug)]
-pub struct Marks(Arc<Mutex<Inner>>);
+pub struct Marks {
+    inner: Arc<Mutex<Inner>>,
+    /// [`Known::committed`]. It is outside the lock, which is held during flushes.
+    committed: Arc<AtomicI64>,
+}
 
 #[derive(Debug)]
 struct Inner {
     file: Box<dyn DiskFile>,
     path: PathBuf,
+    /// Tells the file from its copies.
+    birth: u64,
     known: Known,
     /// The content that was written last.
     written: Known,
@@ -106,8 +128,29 @@ pub fn read(dir: &Dir) -> Result<Option<Known>, StorageError> {
 
 /// Reads the write count and the content of the newer place.
 pub(crate) fn find(dir: &Dir) -> Result<Note<(u64, Known)>, StorageError> {
-    let newest = |content: &[u8]| places(content).max_by_key(|(count, _)| *count);
-    Ok(Note::parse(dir.content(FILE)?, newest))
+    let content = dir.content(FILE)?;
+    let birth = content.as_ref().map(|_| dir.birth(FILE)).transpose()?;
+    Ok(Note::parse(content, |content| {
+        let (count, mut known) = places(content).max_by_key(|(count, _)| *count)?;
+        if let Some([committed, written_to, flags]) = hints(content) {
+            known.committed = Zxid(committed.cast_signed());
+            known.is_copy = flags & IS_COPY != 0 || Some(written_to) != birth;
+            known.is_open = flags & IS_OPEN != 0;
+        }
+        Some((count, known))
+    }))
+}
+
+/// Prepares the content of the marks for another file, which must not count as a copy.
+pub(crate) fn remove_hints(content: &mut [u8]) {
+    content.get_mut(HINTS).unwrap_or_default().fill(0);
+}
+
+fn hints(content: &[u8]) -> Option<[u64; 3]> {
+    let (fields, _) = content.get(HINTS)?.as_chunks::<8>();
+    let [committed, birth, flags, found] = *fields.first_chunk()?;
+    let is_whole = u64::from_be_bytes(found) == sum(fields[..3].as_flattened());
+    is_whole.then(|| [committed, birth, flags].map(u64::from_be_bytes))
 }
 
 /// The content that was `found` in `dir`. Damage is an error.
@@ -133,9 +176,20 @@ fn places(content: &[u8]) -> impl Iterator<Item = (u64, Known)> {
     [0, PLACE].into_iter().filter_map(place)
 }
 
-/// The whole file: `known` in both places, with this write count and the next.
-fn both_places(first: u64, known: Known) -> [u8; PLACE + BYTES] {
+/// The whole file: `known` in both places, with this write count and the next. The hints need the
+/// `birth` of a file that exists already.
+fn both_places(first: u64, known: Known, birth: Option<u64>) -> [u8; PLACE + BYTES] {
     let mut both = [0; PLACE + BYTES];
+    // A copy stays one, whatever its birth is.
+    if let Some(birth) = birth.or(known.is_copy.then_some(0)) {
+        let flags = u64::from(known.is_copy) * IS_COPY + u64::from(known.is_open) * IS_OPEN;
+        let fields = [known.committed.0.cast_unsigned(), birth, flags].map(u64::to_be_bytes);
+        let sealed = [
+            fields.as_flattened(),
+            &sum(fields.as_flattened()).to_be_bytes(),
+        ];
+        both[HINTS].copy_from_slice(&sealed.concat());
+    }
     for count in first..first + 2 {
         let at = (count % 2) as usize * PLACE;
         both[at..at + BYTES].copy_from_slice(&encode(count, known));
@@ -162,6 +216,7 @@ fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
         has_ends: (flags & HAS_ENDS) != 0,
         records_flushes: (flags & RECORDS_FLUSHES) != 0,
         is_file_ours: (flags & IS_FILE_OURS) != 0,
+        ..Known::default()
     };
     whole.then_some((count, known))
 }
@@ -208,12 +263,13 @@ impl Marks {
         let mut count = newest.unwrap_or_else(|| RandomState::new().hash_one(FILE) / 2) + 1;
         let is_whole = places(&old).count() == 2;
         if !is_whole {
-            dir.replace(&path, &both_places(count, known))?;
+            dir.replace(&path, &both_places(count, known, None))?;
             count += 2;
         }
         let mut inner = Inner {
             file: dir.write(&path, Open::Existing)?,
             path,
+            birth: dir.birth(FILE)?,
             known,
             written: known,
             count,
@@ -222,51 +278,83 @@ impl Marks {
         if is_whole {
             inner.flush()?;
         }
-        Ok(Self(Arc::new(Mutex::new(inner))))
+        Ok(Self {
+            inner: Arc::new(Mutex::new(inner)),
+            committed: Arc::new(AtomicI64::new(known.committed.0)),
+        })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Inner> {
+        let mut inner = self.inner.lock();
+        inner.known.committed = Zxid(self.committed.load(Ordering::Relaxed));
+        inner
+    }
+
+    /// Notes that the history on disk is committed up to `zxid`. This never waits, and nothing is
+    /// written before [`write`](Self::write).
+    pub fn committed(&self, zxid: Zxid) {
+        // The start of an epoch is no transaction.
+        if zxid.counter() != 0 {
+            self.committed.store(zxid.0, Ordering::Relaxed);
+        }
+    }
+
+    /// Sets [`Known::is_open`]. Nothing is written before [`write`](Self::write).
+    pub(crate) fn set_open(&self, is_open: bool) {
+        self.lock().known.is_open = is_open;
+    }
+
+    /// Makes a copy the original, durably.
+    pub(crate) fn adopt(&self) -> Result<(), StorageError> {
+        let mut inner = self.lock();
+        match std::mem::take(&mut inner.known.is_copy) {
+            true => inner.flush(),
+            false => Ok(()),
+        }
     }
 
     /// Tells those who [restore removed notes](super::keeper) that there is no not-voting note. It
     /// is not saved.
     pub fn set_history_whole(&self) {
-        self.0.lock().is_history_whole = true;
+        self.lock().is_history_whole = true;
     }
 
     pub(crate) fn is_history_whole(&self) -> bool {
-        self.0.lock().is_history_whole
+        self.lock().is_history_whole
     }
 
     /// Writes the file in `dir` again, because somebody has removed it. The write count goes on.
     pub(crate) fn restore(&self, dir: &Dir) -> Result<(), StorageError> {
-        let mut inner = self.0.lock();
-        dir.replace(&inner.path, &both_places(inner.count, inner.known))?;
+        let mut inner = self.lock();
+        dir.replace(&inner.path, &both_places(inner.count, inner.known, None))?;
         inner.file = dir.write(&inner.path, Open::Existing)?;
+        inner.birth = dir.birth(FILE)?;
         inner.count += 2;
-        inner.written = inner.known;
-        Ok(())
+        inner.put()
     }
 
     /// The present content.
     #[must_use]
     pub fn known(&self) -> Known {
-        self.0.lock().known
+        self.lock().known
     }
 
     /// Least write count that a later start can find, even if one of the places is lost.
     pub(crate) fn write_count(&self) -> u64 {
-        self.0.lock().count.saturating_sub(2)
+        self.lock().count.saturating_sub(2)
     }
 
     /// Notes that the log is on stable storage up to `zxid`. Nothing is written before
     /// [`write`](Self::write).
     pub fn flushed(&self, zxid: Zxid) {
-        let mut inner = self.0.lock();
+        let mut inner = self.lock();
         inner.known.flushed = inner.known.flushed.max(zxid);
     }
 
     /// Like [`flushed`](Self::flushed), for a file that this server has written and that records
     /// its flushes.
     pub(crate) fn appended(&self, zxid: Zxid) {
-        let mut inner = self.0.lock();
+        let mut inner = self.lock();
         inner.known.flushed = inner.known.flushed.max(zxid);
         inner.known.is_file_ours = true;
     }
@@ -274,24 +362,24 @@ impl Marks {
     /// Notes that the list of closed log files is on stable storage. Nothing is written before
     /// [`write`](Self::write).
     pub(crate) fn listed_ends(&self) {
-        self.0.lock().known.has_ends = true;
+        self.lock().known.has_ends = true;
     }
 
     /// Sets [`Known::records_flushes`]. Nothing is written before [`write`](Self::write).
     pub(crate) fn record_flushes(&self, records_flushes: bool) {
-        let mut inner = self.0.lock();
+        let mut inner = self.lock();
         inner.known.records_flushes = records_flushes;
         inner.known.is_file_ours &= records_flushes;
     }
 
     /// Writes the content without a flush. The system decides when it reaches the disk.
     pub fn write(&self) -> Result<(), StorageError> {
-        self.0.lock().write()
+        self.lock().write()
     }
 
     /// Saves both epochs. They are on stable storage when this returns.
     pub fn epochs(&self, epochs: Epochs) -> Result<(), StorageError> {
-        let mut inner = self.0.lock();
+        let mut inner = self.lock();
         inner.known.accepted = epochs.accepted;
         inner.known.current = epochs.current;
         inner.flush()
@@ -300,7 +388,8 @@ impl Marks {
     /// Notes that everything after `zxid` is about to be removed. The note is on stable storage
     /// when this returns.
     pub fn cut(&self, zxid: Zxid) -> Result<(), StorageError> {
-        let mut inner = self.0.lock();
+        self.committed.fetch_min(zxid.0, Ordering::Relaxed);
+        let mut inner = self.lock();
         inner.known.flushed = inner.known.flushed.min(zxid);
         inner.known.allow_any_file();
         inner.flush()
@@ -309,7 +398,8 @@ impl Marks {
     /// Notes that the snapshot of `zxid` is about to replace the whole history. The note is on
     /// stable storage when this returns, and from then on a restart uses that snapshot.
     pub fn begin_install(&self, zxid: Zxid) -> Result<(), StorageError> {
-        let mut inner = self.0.lock();
+        self.committed.store(0, Ordering::Relaxed);
+        let mut inner = self.lock();
         inner.known.flushed = zxid;
         inner.known.installing = Some(zxid);
         inner.flush()
@@ -317,7 +407,7 @@ impl Marks {
 
     /// Notes that the snapshot of `zxid` has replaced the history.
     pub fn installed(&self, zxid: Zxid) -> Result<(), StorageError> {
-        let mut inner = self.0.lock();
+        let mut inner = self.lock();
         inner.known.base = zxid;
         inner.known.installing = None;
         inner.flush()
@@ -325,7 +415,7 @@ impl Marks {
 
     /// Writes and flushes the content.
     pub fn flush(&self) -> Result<(), StorageError> {
-        self.0.lock().flush()
+        self.lock().flush()
     }
 }
 
@@ -341,7 +431,7 @@ impl Inner {
     fn put(&mut self) -> Result<(), StorageError> {
         // One system call, because this follows every flush of the log.
         self.file
-            .write_at(&both_places(self.count, self.known), 0)
+            .write_at(&both_places(self.count, self.known, Some(self.birth)), 0)
             .map_err(StorageError::io("write", &self.path))?;
         self.count += 2;
         self.written = self.known;

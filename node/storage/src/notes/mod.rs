@@ -2,8 +2,10 @@
 //! judges them.
 
 pub mod epoch;
+pub mod identity;
 pub mod initialize;
 pub mod keeper;
+pub mod kept;
 pub mod log_ends;
 pub mod log_place;
 pub mod marks;

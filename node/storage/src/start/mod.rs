@@ -8,6 +8,7 @@
 pub mod recovery;
 mod repair;
 mod replayer;
+mod salvage;
 mod scan;
 mod verdict;
 
@@ -17,6 +18,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use node_core::peer::history_state::HistoryState;
+use node_core::proto::identity::Identity;
 use node_core::proto::quorum::Proposal;
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
@@ -28,6 +30,7 @@ use crate::disk::dry_run::DryRun;
 use crate::disk::files::FileSystem;
 use crate::log::txn_log::{LogOptions, TxnLog};
 use crate::notes::epoch::EpochFiles;
+use crate::notes::identity;
 use crate::notes::marks::{Known, Marks};
 use crate::notes::not_voting::{self, NotVoting};
 use recovery::Effort;
@@ -59,6 +62,11 @@ pub struct StoreOptions {
     /// True if the only voter has not saved the outcome of a reconfiguration, so that others may
     /// vote by now.
     pub is_reconfiguring: bool,
+    /// True if the only voter must not take an empty directory for a new ensemble, because an
+    /// observer or its configuration may know better.
+    pub has_witness: bool,
+    /// The ensemble that the files must belong to, if they belong to any.
+    pub ensemble: Option<i64>,
     /// True for a standalone server. A server that is the only member of an ensemble is not
     /// standalone.
     pub is_alone: bool,
@@ -86,6 +94,8 @@ pub struct Opened {
     pub recent: VecDeque<Proposal>,
     /// Says if that is everything the server ever had.
     pub history_state: HistoryState,
+    /// Whose history it is.
+    pub identity: Identity,
     /// The cost of reading it.
     pub effort: Effort,
 }
@@ -132,7 +142,7 @@ fn run(
                     tell(&damage.to_string());
                 }
                 let was_taken = matches!(step, Step::TakeDeclaration);
-                repair::take(&scan, step, row)?;
+                repair::take(&scan, step, row, options.tree)?;
                 (scan, history) = (Scan::read(&dirs)?, History::Unread);
                 // A declaration that cannot be removed never counts.
                 scan.is_declared_new &= !was_taken;
@@ -141,17 +151,24 @@ fn run(
             Verdict::Refuse(error) => return Err(error),
             Verdict::Start(whole) => {
                 let notes = repair::resume(&scan, &whole, options)?;
-                (notes, whole.recovered, HistoryState::Whole)
+                let history_state = match notes.0.known().is_copy {
+                    true => HistoryState::Copied,
+                    false => HistoryState::Whole,
+                };
+                (notes, whole.recovered, history_state)
             }
             Verdict::StartEmpty(history_state) => {
                 let notes = repair::begin(&scan, history_state, options)?;
                 (notes, Recovered::empty(options.tree), history_state)
             }
         };
-        if history_state == HistoryState::Whole {
+        let has_history = matches!(history_state, HistoryState::Whole | HistoryState::Copied);
+        if has_history {
             marks.set_history_whole();
         }
+        let identity = has_history.then(|| identity::read(dirs.snap_dir()));
         return Ok(Opened {
+            identity: identity.transpose()?.unwrap_or_default(),
             dirs,
             epochs,
             marks,
@@ -169,7 +186,12 @@ fn run(
 /// snapshot is installed.
 pub fn empty(dirs: &DataDirs) -> Result<(Marks, EpochFiles), StorageError> {
     let why = "This server has only begun to keep its data.";
-    repair::take(&Scan::read(dirs)?, Step::SettleSnapshots, why)?;
+    repair::take(
+        &Scan::read(dirs)?,
+        Step::SettleSnapshots,
+        why,
+        TreeOptions::default(),
+    )?;
     let scan = Scan::read(dirs)?;
     if matches!(scan.not_voting, None | Some(NotVoting::SettingAside)) || scan.has_strays() {
         not_voting::set_aside(dirs, scan.not_voting, why)?;

@@ -3,12 +3,13 @@
 
 use node_core::peer::history_state::HistoryState;
 use node_core::replica::Replica;
+use node_core::replica::tree::TreeOptions;
 use node_core::zxid::{Epoch, Zxid};
 
-use super::StoreOptions;
 use super::scan::Scan;
 use super::scan::history::Whole;
 use super::verdict::Step;
+use super::{StoreOptions, salvage};
 use crate::StorageError;
 use crate::disk::dirs::{self, DataDirs};
 use crate::log::txn_log;
@@ -16,11 +17,16 @@ use crate::notes::epoch::EpochFiles;
 use crate::notes::log_place::{self, Link};
 use crate::notes::marks::{self, Known, Marks};
 use crate::notes::not_voting::{self, ASIDE, NotVoting};
-use crate::notes::{Note, initialize, log_ends, standalone};
+use crate::notes::{Note, identity, initialize, log_ends, standalone};
 use crate::snapshot::{self, SnapshotWriter, body};
 
 /// Takes one step. `why` is for a person who reads the not-voting note.
-pub(super) fn take(scan: &Scan<'_>, step: Step, why: &str) -> Result<(), StorageError> {
+pub(super) fn take(
+    scan: &Scan<'_>,
+    step: Step,
+    why: &str,
+    tree: TreeOptions,
+) -> Result<(), StorageError> {
     let (dirs, note, log_dir) = (scan.dirs, scan.not_voting, scan.log.dir);
     match step {
         Step::SettleSnapshots => settle_snapshots(scan),
@@ -49,6 +55,7 @@ pub(super) fn take(scan: &Scan<'_>, step: Step, why: &str) -> Result<(), Storage
             txn_log::finish_install(log_dir, dirs.snap_dir(), zxid)?;
             marks.installed(zxid)
         }
+        Step::Salvage(known) => salvage::run(scan, known, tree),
         Step::ForgetUnused => {
             log_place::remove(dirs)?;
             not_voting::write(dirs, NotVoting::Empty, why)?;
@@ -106,8 +113,18 @@ pub(super) fn resume(
     // member.
     if options.is_alone {
         standalone::note(dirs, scan.alone, whole.end, whole.known.current)?;
+        snap_dir.discard(identity::FILE)?;
     }
-    let notes = write_notes(scan, whole.known, whole.recovered.replica.last_zxid())?;
+    // No quorum relies on a standalone server, so its copy is as good as the original.
+    let is_copy = whole.known.is_copy && !options.is_alone;
+    let notes = write_notes(
+        scan,
+        Known {
+            is_copy,
+            ..whole.known
+        },
+        whole.recovered.replica.last_zxid(),
+    )?;
     if !options.is_alone {
         snap_dir.discard(standalone::FILE)?;
     }
@@ -130,6 +147,10 @@ pub(super) fn begin(
     history_state: HistoryState,
     options: &StoreOptions,
 ) -> Result<(Marks, EpochFiles), StorageError> {
+    // Files that were set aside may still be taken back, and need their identity then.
+    if history_state != HistoryState::Lost {
+        scan.snap.dir.discard(identity::FILE)?;
+    }
     if history_state != HistoryState::Whole {
         return write_notes(scan, Known::default(), Zxid::ZERO);
     }
@@ -204,7 +225,10 @@ fn settle_snapshots(scan: &Scan<'_>) -> Result<(), StorageError> {
 fn move_notes_to_log(dirs: &DataDirs) -> Result<(), StorageError> {
     let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
     for name in [log_ends::FILE, marks::FILE] {
-        if let Some(content) = snap_dir.content(name)? {
+        if let Some(mut content) = snap_dir.content(name)? {
+            if name == marks::FILE {
+                marks::remove_hints(&mut content);
+            }
             log_dir.replace(&log_dir.join(name), &content)?;
         }
         snap_dir.discard(name)?;

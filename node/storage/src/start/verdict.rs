@@ -4,6 +4,7 @@
 //! it.
 
 use node_core::peer::history_state::HistoryState;
+use node_core::proto::identity::EnsembleId;
 use node_core::zxid::Zxid;
 
 use super::StoreOptions;
@@ -14,7 +15,7 @@ use crate::StorageError;
 use crate::notes::marks::{self, Known};
 use crate::notes::not_voting::NotVoting::{self, Empty, Lost, New, SettingAside, TakingBack};
 use crate::notes::not_voting::{Half, PLACE_ASIDE};
-use crate::notes::{Note, standalone};
+use crate::notes::{Note, identity, standalone};
 use Verdict::{Read, Refuse, Repair, Start, StartEmpty};
 
 pub(super) enum Verdict {
@@ -38,6 +39,7 @@ pub(super) enum Step {
     TakeOver(Known),
     NoteStandalone(Known, Zxid),
     FinishInstall(Known, Zxid),
+    Salvage(Known),
     ForgetUnused,
     GiveUp(StorageError),
     SetAside,
@@ -54,6 +56,9 @@ pub(super) fn verdict(found: &Scan<'_>, history: History, options: &StoreOptions
     let [snap_dir, log_dir] = [found.snap.dir, found.log.dir].map(|dir| dir.path().to_owned());
     let has_apache_joined = found.epochs.has_apache_joined();
     match (found.not_voting, history) {
+        _ if let Some(wanted) = options.ensemble && found.has_files() && found.ensemble.is_foreign_to(EnsembleId::settled(wanted)) =>
+            ("the disk belongs to another ensemble: refuse to start", Refuse(StorageError::ForeignDisk { dir: snap_dir, found: found.ensemble.number, wanted })),
+
         // Which files belong together? A backup comes first: it can have the same origin as files
         // that were set aside.
         _ if found.snapshots_with(".tmp").next().is_some() || !found.used_by_apache.is_empty() =>
@@ -74,6 +79,8 @@ pub(super) fn verdict(found: &Scan<'_>, history: History, options: &StoreOptions
             ("files were partly taken back: take back the rest", Repair(Step::TakeBack(half))),
         _ if found.are_apart && found.snap.has(marks::FILE) =>
             ("the log has got a directory of its own: move its notes there", Repair(Step::MoveNotesToLog)),
+        _ if let Some(known) = found.of_running_copy() =>
+            ("the files were copied from a running server: end the history with their good part", Repair(Step::Salvage(known))),
 
         // Is the history whole? Apache's server ignores the not-voting note, so what it wrote
         // counts even then.
@@ -114,6 +121,7 @@ pub(super) fn verdict(found: &Scan<'_>, history: History, options: &StoreOptions
             (Some(false), true) => ("db.autocreate=false says that data is lost: start without a vote", StartEmpty(HistoryState::Lost)),
             (Some(false), false) => ("the only voter has lost its data: refuse to start", Refuse(StorageError::Emptied { dir: snap_dir })),
             (None, true) => ("this server is new, or has lost its disk: start without a vote", StartEmpty(HistoryState::Empty)),
+            (None, false) if options.has_witness => ("the only voter is new, or has lost its disk: start without a vote", StartEmpty(HistoryState::Empty)),
             (None, false) => ("the only voter has no data: start as new", StartEmpty(HistoryState::Whole)),
         },
     }
@@ -142,6 +150,8 @@ fn on_failure(found: &Scan<'_>, error: StorageError, options: &StoreOptions) -> 
 fn on_whole(found: &Scan<'_>, whole: Box<Whole>, options: &StoreOptions) -> Row {
     let (is_member, note, end) = (!options.is_alone, found.snap.dir.join(standalone::FILE), whole.end);
     match found.alone {
+        _ if !is_member && found.ensemble.number != 0 && !whole.known.is_copy =>
+            ("a member has lost its list of servers: refuse to start", Refuse(StorageError::MemberAlone { note: found.snap.dir.join(identity::FILE) })),
         Note::Damaged if is_member =>
             ("this member may have written standalone: refuse to start", Refuse(StorageError::AloneNoteDamaged { note })),
         Note::Whole(alone) if is_member && alone.was_member() && alone.since < end =>
@@ -152,6 +162,8 @@ fn on_whole(found: &Scan<'_>, whole: Box<Whole>, options: &StoreOptions) -> Row 
             ("a server ran here but was never used: count the directories as empty", Repair(Step::ForgetUnused)),
         _ if found.snap.files.iter().any(|file| file.zxid > whole.recovered.from) =>
             ("the newest snapshot is damaged, but the log stands in for it: start", Start(whole)),
+        _ if is_member && whole.known.is_copy =>
+            ("the files are a copy: start without a vote", Start(whole)),
         _ => ("nothing is known to be missing: start", Start(whole)),
     }
 }

@@ -22,6 +22,8 @@ fn alone(dir: &Path) -> StoreOptions {
         trust_empty: Some(true),
         others: false,
         is_reconfiguring: false,
+        has_witness: false,
+        ensemble: None,
         is_alone: true,
         recent: 10,
         recent_bytes: usize::MAX,

@@ -29,6 +29,8 @@ fn options() -> StoreOptions {
         trust_empty: None,
         others: true,
         is_reconfiguring: false,
+        has_witness: false,
+        ensemble: None,
         is_alone: false,
         recent: 10,
         recent_bytes: usize::MAX,
@@ -174,7 +176,7 @@ fn a_server_that_gets_a_history_is_no_longer_declared_new() {
     let opened = start(&disk, &options());
     assert_eq!(opened.history_state, HistoryState::Empty);
     initialize(&disk, &[DATA]);
-    trust(&opened.dirs, TreeOptions::default()).unwrap();
+    trust(&opened.dirs, &opened.marks, TreeOptions::default()).unwrap();
     assert!(!initialize_is_there(&disk));
 }
 

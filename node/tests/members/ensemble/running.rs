@@ -50,6 +50,13 @@ impl Ensemble {
         self.servers[id - 1].running = Some(Running { stop, kill, thread });
     }
 
+    /// Starts a server that must refuse to run, and returns its words.
+    pub(crate) fn refusal(&mut self, id: usize) -> String {
+        self.run(id);
+        let running = self.servers[id - 1].running.take().unwrap();
+        format!("{:#}", running.thread.join().unwrap().unwrap_err())
+    }
+
     /// Tells a server to stop, and keeps the means to kill it.
     pub(crate) fn announce(&mut self, id: usize) {
         let running = self.servers[id - 1].running.as_mut().unwrap();

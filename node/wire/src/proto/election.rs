@@ -6,7 +6,8 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use zoo::server_list::bracketed;
 
-use crate::jute::{DecodeError, Reader};
+use super::identity::Card;
+use crate::jute::{DecodeError, Jute, Reader};
 use crate::zxid::{Epoch, ServerId, Zxid};
 
 /// The longest message after the introduction.
@@ -67,7 +68,12 @@ pub struct Notification {
     pub version: i32,
     /// The sender's committed configuration; empty in older formats.
     pub config: String,
+    /// Only our servers append this. Others read no further than the configuration.
+    pub card: Option<Card>,
 }
+
+/// Precedes a [`Card`].
+const CARD: &[u8] = b"card";
 
 impl Notification {
     /// The format that we send.
@@ -92,6 +98,7 @@ impl Notification {
         } else {
             String::new()
         };
+        let card = (version > 1 && input.skip(CARD)).then(|| input.read());
         Ok(Self {
             state,
             leader,
@@ -100,6 +107,7 @@ impl Notification {
             peer_epoch,
             version,
             config,
+            card: card.transpose()?,
         })
     }
 
@@ -113,7 +121,11 @@ impl Notification {
         out.put_i64(self.round);
         out.put_i64(self.peer_epoch.0);
         out.put_i32(Self::VERSION);
-        crate::jute::Jute::write(&self.config, &mut out);
+        self.config.write(&mut out);
+        if let Some(card) = &self.card {
+            out.put_slice(CARD);
+            card.write(&mut out);
+        }
         out.freeze()
     }
 }
@@ -201,7 +213,7 @@ impl Introduction {
             PROTOCOL_V1
         });
         out.put_i64(self.id.map_or(i64::MAX, |id| id.0));
-        crate::jute::Jute::write(&text, &mut out);
+        text.write(&mut out);
         out.freeze()
     }
 
@@ -284,6 +296,7 @@ mod tests {
             peer_epoch: Epoch(2),
             version: 2,
             config: "server.1=a:1:2:participant\nversion=0".into(),
+            card: None,
         }
     }
 

@@ -19,13 +19,19 @@ impl FeatureLevel {
     /// That of [`zoo::FLOOR`], the oldest release that this one works with.
     pub const FLOOR: Self = Self(6);
     /// All extensions that this release knows.
-    pub const LATEST: Self = Self(6);
+    pub const LATEST: Self = Self(7);
 
     /// True if both sides of a connection are our servers, and so know leases, cumulative ACKs,
     /// headers in ACKEPOCH and TRUNC, routes, and the packets HANDOVER, ALIVE and HEALTH.
     #[must_use]
     pub fn is_extended(self) -> bool {
         self >= Self::FLOOR
+    }
+
+    /// True if both sides know the packet IDENTITY.
+    #[must_use]
+    pub fn has_identities(self) -> bool {
+        self >= Self(7)
     }
 
     /// True if the other side is one of our servers that is too old. It must not pass for
@@ -66,6 +72,7 @@ impl LearnerInfo {
             protocol: FeatureLevel::LATEST.protocol(),
             config_version,
             wants_master: false,
+            identity: None,
         }
     }
 

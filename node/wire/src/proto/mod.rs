@@ -17,5 +17,7 @@ pub mod quorum;
 
 pub mod feature_level;
 
+pub mod identity;
+
 /// The node that holds the membership.
 pub const CONFIG_NODE: &str = "/zookeeper/config";

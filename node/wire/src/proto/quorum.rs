@@ -5,6 +5,7 @@
 //! [`decode_packet`] measures a record before it reads it.
 
 mod decoder;
+mod greeting;
 mod health;
 mod route;
 
@@ -14,50 +15,16 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::client::{OpCode, write_frame};
 use super::data::{Id, SessionTimeout};
+use super::identity::IdentityMessage;
 use super::txn::TxnHeader;
 use crate::jute::{self, DecodeError, Jute, Reader};
 use crate::record;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
 pub use decoder::{PacketDecoder, decode_packet};
+pub(super) use greeting::FIRST_VERSION;
+pub use greeting::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION};
 pub use health::Health;
 pub use route::Route;
-
-/// Apache's protocol version ("Zab 1.0", since 3.4).
-pub const PROTOCOL_VERSION: i32 = 0x10000;
-
-/// The version that a first packet stands for. The oldest servers below the floor send Apache's,
-/// and append a word.
-fn version_of(protocol: i32, appended: &[u8]) -> i32 {
-    match appended {
-        b"sync" | b"move" => FIRST_VERSION + 1,
-        _ => protocol,
-    }
-}
-
-/// Feature level N is sent as this plus N. It leaves Apache room for minor versions, and does not
-/// claim its next major one.
-pub(super) const FIRST_VERSION: i32 = 0x1_7a00;
-
-/// The leader's properties in LEADERINFO.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeaderInfo {
-    /// [`PROTOCOL_VERSION`], or the number of a [feature level](super::feature_level).
-    pub protocol: i32,
-}
-
-impl Jute for LeaderInfo {
-    const MIN_LEN: usize = 4;
-
-    fn read(input: &mut Reader) -> Result<Self, DecodeError> {
-        let protocol = input.read()?;
-        let protocol = version_of(protocol, &input.rest());
-        Ok(Self { protocol })
-    }
-
-    fn write(&self, out: &mut BytesMut) {
-        self.protocol.write(out);
-    }
-}
 
 record! {
     /// A packet as a record on the wire.
@@ -73,47 +40,6 @@ record! {
         pub auth: Option<Arc<[Id]>>,
     }
 }
-
-/// A learner's properties in its first packet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LearnerInfo {
-    /// Its id.
-    pub id: ServerId,
-    /// [`PROTOCOL_VERSION`], or the number of a [feature level](super::feature_level).
-    pub protocol: i32,
-    /// The version of its committed configuration.
-    pub config_version: Zxid,
-    /// True if `mstr` is appended: this observer knows that it calls no leader, and asks for an
-    /// observer master. Without that, a follower must not answer at its quorum port, because the
-    /// caller would take it for the leader.
-    pub wants_master: bool,
-}
-
-impl Jute for LearnerInfo {
-    const MIN_LEN: usize = 20;
-
-    fn read(input: &mut Reader) -> Result<Self, DecodeError> {
-        let (id, protocol, config_version) = (input.read()?, input.read()?, input.read()?);
-        let rest = input.rest();
-        Ok(Self {
-            id,
-            protocol: version_of(protocol, &rest),
-            config_version,
-            wants_master: rest == WANTS_MASTER.to_be_bytes()[..],
-        })
-    }
-
-    fn write(&self, out: &mut BytesMut) {
-        self.id.write(out);
-        self.protocol.write(out);
-        self.config_version.write(out);
-        if self.wants_master {
-            WANTS_MASTER.write(out);
-        }
-    }
-}
-
-const WANTS_MASTER: i32 = i32::from_be_bytes(*b"mstr");
 
 /// A proposed transaction, with the exact bytes of its log entry.
 #[derive(Clone, PartialEq, Eq)]
@@ -244,6 +170,8 @@ pub enum Packet {
     Alive,
     /// In both directions, only among our servers: the state of the tree.
     Health(Health),
+    /// In both directions, only among our servers: whose disks count.
+    Identity(IdentityMessage),
     /// leader → learner: your history is a prefix of mine; what is missing follows.
     Diff(Zxid),
     /// leader → learner: truncate your history; what is missing follows.
@@ -318,6 +246,7 @@ pub mod kind {
     pub const HANDOVER: i32 = 1000;
     pub const ALIVE: i32 = 1001;
     pub const HEALTH: i32 = 1002;
+    pub const IDENTITY: i32 = 1003;
 }
 
 /// Sent in packets that have no zxid.
@@ -398,6 +327,7 @@ impl Packet {
             Self::Handover(next) => plain(kind::HANDOVER, NO_ZXID, next.as_ref().map(jute::encode)),
             Self::Alive => plain(kind::ALIVE, NO_ZXID, None),
             Self::Health(it) => plain(kind::HEALTH, NO_ZXID, Some(jute::encode(it))),
+            Self::Identity(it) => plain(kind::IDENTITY, NO_ZXID, Some(jute::encode(it))),
             Self::Diff(zxid) => plain(kind::DIFF, *zxid, None),
             Self::Trunc { to, txn } => plain(kind::TRUNC, *to, txn.as_ref().map(jute::encode)),
             Self::Snap(zxid) => plain(kind::SNAP, *zxid, None),
@@ -505,6 +435,7 @@ impl Packet {
             kind::HANDOVER => Self::Handover(has_data.then(|| jute::decode(bytes)).transpose()?),
             kind::ALIVE => Self::Alive,
             kind::HEALTH => Self::Health(jute::decode(bytes)?),
+            kind::IDENTITY => Self::Identity(jute::decode(bytes)?),
             kind::DIFF => Self::Diff(zxid),
             kind::TRUNC => Self::Trunc {
                 to: zxid,

@@ -63,6 +63,8 @@ pub enum Cause {
     RestoredCopy,
     /// Too few voters have data.
     QuorumLost,
+    /// A member keeps acknowledged writes that the voters have lost.
+    WritesLost,
     /// Retained data holds every server id.
     NoFreeId,
     /// The data takes over 80 % of its share of the memory.

@@ -20,6 +20,16 @@ pub struct RecoverFrom {
     pub zxid: String,
 }
 
+/// How far a history is known to be committed.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HistoryStatus {
+    /// The id of the ensemble. No member starts on the disk of another.
+    pub ensemble: String,
+    /// The last transaction that the operator has seen. No voter leads with less.
+    pub zxid: String,
+}
+
 /// A copy of the data.
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

@@ -235,6 +235,10 @@ pub struct Answer {
     /// True if its disk is full or hangs. It then acknowledges nothing, so no quorum can rely on
     /// it.
     pub disk_blocked: bool,
+    /// The id of its ensemble, if it reported one.
+    pub ensemble: Option<u64>,
+    /// True if it has set committed writes aside, because a leader lacked them.
+    pub has_lost_writes: bool,
     /// The last leader that it has lost, if it reported that.
     pub loss: Option<zoo::answers::Loss>,
     /// Its load, if it reported that. No plan depends on it.

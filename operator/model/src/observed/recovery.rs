@@ -1,10 +1,12 @@
 //! The facts for a recovery: what the disks hold, and what the status has recorded.
 
+use std::fmt;
+
 use k8s_openapi::jiff::Timestamp;
 
 use super::backup::Task;
 use crate::crd::ZooKeeperEnsembleStatus;
-use crate::crd::recovery::{CopyStatus, Phase, RecoverFrom, RecoveryStatus};
+use crate::crd::recovery::{CopyStatus, HistoryStatus, Phase, RecoverFrom, RecoveryStatus};
 use crate::membership::ServerId;
 
 /// The recovery of an ensemble, and what it needs of the last status.
@@ -24,6 +26,8 @@ pub struct Recovery {
     pub observers: Vec<ServerId>,
     /// The epoch of the last leader.
     pub epoch: i64,
+    /// How far the history had come.
+    pub history: Option<HistoryStatus>,
     /// The pod or process that seeds the first voter.
     pub seed: Task,
 }
@@ -33,12 +37,42 @@ pub struct Recovery {
 pub struct Disk {
     /// True if its history is known to be complete.
     pub can_vote: bool,
+    /// True if it cannot vote only because its files are a copy.
+    pub is_copy: bool,
+    /// The zxid below which it accepts no leader, if it has less itself.
+    pub short_of: Option<u64>,
     /// The epoch of that history.
     pub epoch: u64,
     /// The last transaction that it has applied.
     pub zxid: u64,
     /// The number of voters in its membership.
     pub voters: u64,
+}
+
+/// The voters' disks have gone back in time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shortfall {
+    /// The end of the longest history among them.
+    pub longest: u64,
+    /// How far the ensemble had come.
+    pub needed: u64,
+}
+
+impl fmt::Display for Shortfall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { longest, needed } = self;
+        write!(
+            f,
+            "the voters' volumes lack acknowledged writes: the ensemble had come to {needed:#x}, but they end at {longest:#x}"
+        )
+    }
+}
+
+impl Disk {
+    /// The end of its history. A leader has given it all that came before its epoch.
+    pub fn position(self) -> u64 {
+        self.zxid.max(self.epoch << 32)
+    }
 }
 
 impl Recovery {
@@ -53,6 +87,7 @@ impl Recovery {
             voters: membership.voters.into_iter().map(ServerId).collect(),
             observers: membership.observers.into_iter().map(ServerId).collect(),
             epoch: status.epoch.unwrap_or_default(),
+            history: status.history.clone(),
             seed: Task::Absent,
         }
     }

@@ -47,7 +47,7 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
         }
         Reason::Backup(ids) => backup_needs(ids),
         Reason::AllLost => all_lost(),
-        Reason::QuorumLost(best) => quorum_lost(best.as_ref()),
+        Reason::QuorumLost(best, short) => quorum_lost(best.as_ref(), *short),
         Reason::BackupUnknown(Some(_)) | Reason::SeedFailed(_) => {
             offer(Cause::BackupFails, Remedy::RepairBackup)
         }

@@ -49,6 +49,7 @@ use crate::crd::recovery::{RecoverFrom, RecoveryStatus};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::certificates::{Awaited, CertStep};
+use crate::observed::recovery::Shortfall;
 use crate::observed::{Instance, Member, Observed, Unrecoverable, UpdateSlot};
 use crate::plan::safety::Unsafe;
 use crate::plan::standing::{Rollout, Standing};
@@ -266,7 +267,7 @@ pub enum Reason {
     /// The data of every member is gone.
     AllLost,
     /// Too few voters have data. This approval would choose the best copy.
-    QuorumLost(Option<RecoverFrom>),
+    QuorumLost(Option<RecoverFrom>, Option<Shortfall>),
     /// A new ensemble does not know yet if it has a backup, perhaps because of this error.
     BackupUnknown(Option<String>),
     /// A new ensemble has a backup with this history, and the manifest does not say what to do with
@@ -357,7 +358,7 @@ pub fn plan(spec: &ValidSpec, desired: &Desired, observed: &Observed) -> Plan {
     let mut going_on = spec.clone();
     going_on.paused = false;
     (world.turn, world.volume_refused) = (UpdateSlot::NotNeeded, None);
-    if !matches!(plan.waiting, Some(Reason::QuorumLost(_))) {
+    if !matches!(plan.waiting, Some(Reason::QuorumLost(..))) {
         let steps = forecast(going_on, desired, world, plan.next.as_ref());
         plan.upcoming = steps.iter().map(ToString::to_string).collect();
     }
@@ -578,11 +579,15 @@ fn lead(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     }
     if copies::is_quorum_lost(spec, observed) {
         let copies = copies::copies(spec, observed);
-        return Verdict::Wait(Reason::QuorumLost(
-            copies.iter().find_map(|it| it.approval()),
-        ));
+        let best = copies.iter().find_map(|it| it.approval());
+        return Verdict::Wait(Reason::QuorumLost(best, copies::shortfall(observed)));
     }
-    Verdict::Wait(Reason::NoLeader(observed.with_role(Role::Voter).collect()))
+    match suspension::stop(observed, |_, it| {
+        copies::holds_up_new_history(spec, observed, it)
+    }) {
+        Verdict::Pass => Verdict::Wait(Reason::NoLeader(observed.with_role(Role::Voter).collect())),
+        verdict => verdict,
+    }
 }
 
 /// Rewrites stale configuration files before their members need them. Those of a standby restart.

@@ -8,6 +8,7 @@ use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::recovery::RecoverFrom;
 use crate::membership::ServerId;
 use crate::observed::certificates::{Awaited, Holder};
+use crate::observed::recovery::Shortfall;
 use crate::wanted::tls::Tls;
 
 /// `member 3`, `members 3, 4 and 5`, `members 1 and 4 to 103`.
@@ -95,7 +96,7 @@ impl Reason {
             Self::Unrecoverable { .. } => "MemberLost",
             Self::Certificates(_) => "WaitsForCertificates",
             Self::AllLost => "AllDataLost",
-            Self::QuorumLost(_) => QUORUM_LOST,
+            Self::QuorumLost(..) => QUORUM_LOST,
             Self::BackupUnknown(_) => "BackupUnknown",
             Self::BackupFound(_) | Self::TwoBackups(_) => "BackupFound",
             Self::LastSegment => "ShipperStopping",
@@ -137,7 +138,7 @@ impl fmt::Display for Reason {
             }
             Self::Certificates(awaited) => awaited.fmt(f),
             Self::AllLost => all_lost().fmt(f),
-            Self::QuorumLost(best) => quorum_lost(best.as_ref()).fmt(f),
+            Self::QuorumLost(best, short) => quorum_lost(best.as_ref(), *short).fmt(f),
             Self::BackupUnknown(None) => {
                 f.write_str("waiting for the shipper to look for a backup")
             }
@@ -226,12 +227,10 @@ pub(super) fn all_lost() -> Advice {
     Advice::new(Cause::DataLost, "the data of every member is gone").offer(&[Remedy::Recreate])
 }
 
-pub(super) fn quorum_lost(best: Option<&RecoverFrom>) -> Advice {
-    let advice = Advice::new(
-        Cause::QuorumLost,
-        "too few voters have data to elect a leader",
-    )
-    .note("status.copies lists the copies");
+pub(super) fn quorum_lost(best: Option<&RecoverFrom>, short: Option<Shortfall>) -> Advice {
+    let too_few = || "too few voters have data to elect a leader".to_owned();
+    let finding = short.map_or_else(too_few, |it| it.to_string());
+    let advice = Advice::new(Cause::QuorumLost, finding).note("status.copies lists the copies");
     match best {
         Some(best) => advice
             .about(best)

@@ -66,6 +66,7 @@ pub fn compute(
         members: observed.members.iter().map(member).collect(),
         leader: observed.leader().map(|id| id.0),
         epoch: now_epoch.or(previous.epoch),
+        history: observed.history(spec),
         leader_changes: leader_changes::leader_changes(spec, observed, plan, previous, now),
         initial: initial(observed, plan, previous),
         membership: observed
@@ -322,6 +323,9 @@ pub fn worth_writing(
         }
         if let Some(record) = status.follow.as_mut().filter(|_| !with_progress) {
             standby::drop_progress(record);
+        }
+        if let Some(history) = status.history.as_mut().filter(|_| !with_progress) {
+            history.zxid.clear();
         }
         if !with_progress {
             sites::drop_progress(&mut status);

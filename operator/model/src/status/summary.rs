@@ -61,6 +61,7 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
             Health::Warning,
         ),
         (fails("Available").filter(|_| has_served), Health::Down),
+        (holds(WRITES_LOST), Health::Warning),
         (
             holds(MEMORY_PRESSURE).filter(|it| it.reason == MEMORY_FULL),
             Health::Warning,
@@ -131,6 +132,7 @@ pub(super) const PROOF_FAILED: &str = "ProofFailed";
 pub(super) const GAP: &str = "Gap";
 pub(super) const BACKUP_FAILURES: [&str; 4] = [SHIPPING_FAILS, BEHIND, GAP, PROOF_FAILED];
 pub(super) const SUSPENDED_BEHIND: &str = "SuspendedBehind";
+pub(super) const WRITES_LOST: &str = "WritesLost";
 pub(super) const MEMORY_PRESSURE: &str = "MemoryPressure";
 pub(super) const UPDATE_FAILING: &str = "UpdateFailing";
 pub(super) const MEMORY_FULL: &str = "MemoryFull";

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use super::summary::{
     EXPANSION_PENDING, MEMORY_FULL, MEMORY_PRESSURE, QUORUM_IN_ONE_ZONE, QUORUM_ON_ONE_NODE,
-    TOO_FEW_ZONES,
+    TOO_FEW_ZONES, WRITES_LOST,
 };
 use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::status::Finding;
 use crate::membership::ServerId;
-use crate::observed::{Observed, Resize};
+use crate::observed::{Member, Observed, Resize};
+use crate::plan::recovery::copies::shortfall;
 use crate::plan::take_over::status::{KEPT, left_behind};
 use crate::plan::{are, leader, rebalance, zones};
 use crate::wanted::valid_spec::ValidSpec;
@@ -17,6 +18,16 @@ use crate::wanted::valid_spec::ValidSpec;
 pub(super) fn warnings(spec: &ValidSpec, observed: &Observed) -> impl Iterator<Item = Finding> {
     let words = |advice: Option<Advice>| advice.map(|it| it.message);
     let all = [
+        (
+            WRITES_LOST,
+            "WritesSetAside",
+            words(writes_set_aside(observed)),
+        ),
+        (
+            "HistoryShort",
+            "VolumesSetBack",
+            shortfall(observed).map(|it| it.to_string()),
+        ),
         (
             EXPANSION_PENDING,
             "VolumeNotExpanded",
@@ -72,6 +83,7 @@ pub(super) fn warnings(spec: &ValidSpec, observed: &Observed) -> impl Iterator<I
 pub(super) fn advice(spec: &ValidSpec, observed: &Observed) -> impl Iterator<Item = Advice> {
     let old_servers = left_behind(&observed.seats).filter(|(_, _, reason, _)| *reason != KEPT);
     [
+        writes_set_aside(observed),
         memory_pressure(spec, observed),
         expansion(observed),
         old_servers.map(|(.., words)| Advice::new(Cause::OldServers, words)),
@@ -80,6 +92,14 @@ pub(super) fn advice(spec: &ValidSpec, observed: &Observed) -> impl Iterator<Ite
     ]
     .into_iter()
     .flatten()
+}
+
+fn writes_set_aside(observed: &Observed) -> Option<Advice> {
+    let keeps_some = |it: &Member| it.answer.as_ref().is_some_and(|it| it.has_lost_writes);
+    let (id, _) = observed.members.iter().find(|(_, it)| keeps_some(it))?;
+    let finding = "it had acknowledged writes that the voters have lost, and keeps them in a folder diverged.* of its data directory";
+    let advice = Advice::new(Cause::WritesLost, finding).offer(&[Remedy::SaveLostWrites]);
+    Some(advice.of(*id))
 }
 
 fn expansion(observed: &Observed) -> Option<Advice> {

@@ -5,9 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use zoo::history::{self, AT_LEAST, ENSEMBLE};
 use zoo::keys::{LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 use zoo::site::SITES;
 
+use crate::crd::recovery::HistoryStatus;
 use crate::wanted::valid_spec::ValidSpec;
 
 /// The keys of a member's template.
@@ -24,6 +26,8 @@ pub struct Facts<'a> {
     pub near_servers: Option<&'a str>,
     /// For a voter: the sites that it lets in.
     pub sites: Option<&'a str>,
+    /// For a voter: how far the history has come.
+    pub history: Option<&'a HistoryStatus>,
     /// True if no member of the ensemble is away.
     pub is_whole: bool,
 }
@@ -68,12 +72,15 @@ enum Source {
 
 /// Moving a key to [`Source::Manifest`] changes the hash of templates that have it, and so restarts
 /// their members at the operator's upgrade.
-const KEYS: [(&str, Source); 5] = [
+const KEYS: [(&str, Source); 7] = [
     (SITES, Source::Operator(|it, _, _| it.sites.map(Into::into))),
     (LOG_LEVEL, Source::Manifest),
     (SESSION_GRACE, Source::Either(session_grace)),
     (ZONE, Source::Operator(zone)),
     (NEAR_SERVERS, Source::Operator(near_servers)),
+    // These two count at the next start, which may come without the operator.
+    (ENSEMBLE, Source::Operator(ensemble)),
+    (AT_LEAST, Source::Operator(at_least)),
 ];
 
 /// In a take-over, the addresses of all the old pods die, and a client may spend its timeout on
@@ -95,6 +102,18 @@ fn zone(facts: &Facts<'_>, keys: &Keys, present: Option<&str>) -> Option<String>
 fn near_servers(facts: &Facts<'_>, _: &Keys, present: Option<&str>) -> Option<String> {
     let kept = present.filter(|_| !facts.is_whole);
     kept.or(facts.near_servers).map(Into::into)
+}
+
+fn ensemble(facts: &Facts<'_>, _: &Keys, present: Option<&str>) -> Option<String> {
+    let recorded = facts.history.map(|it| it.ensemble.as_str());
+    recorded.or(present).map(Into::into)
+}
+
+/// A file may be ahead of the record, which is written less often than it is read.
+fn at_least(facts: &Facts<'_>, _: &Keys, present: Option<&str>) -> Option<String> {
+    let recorded = facts.history.map(|it| it.zxid.as_str());
+    let both = recorded.into_iter().chain(present);
+    both.max_by_key(|it| history::parse(it)).map(Into::into)
 }
 
 fn of_manifest() -> impl Iterator<Item = &'static str> {

@@ -27,6 +27,7 @@ pub(super) async fn runbook(
         (_, "NoReadyPod" | "AddressMissing") => runbook!("ClientsLockedOut"),
         (_, "ProofFailed") => runbook!("BackupNotProved"),
         (_, reason) if reason.starts_with("Site") => runbook!("SiteBehind"),
+        ("WritesLost" | "HistoryShort", _) => runbook!("WritesLost"),
         ("MemoryPressure", _) => runbook!("MemoryFillingUp"),
         ("BackedUp", _) => runbook!("BackupBehind"),
         ("Degraded", _) => runbook!("MemberDown"),

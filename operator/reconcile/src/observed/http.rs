@@ -49,6 +49,8 @@ fn disk_in(metrics: &str) -> Option<Disk> {
     };
     Some(Disk {
         can_vote: number("zookeeper_node_can_vote")? == 1,
+        is_copy: number("zookeeper_node_is_copy") == Some(1),
+        short_of: number("zookeeper_node_short_of_zxid").filter(|zxid| *zxid > 0),
         epoch: number("zookeeper_node_epoch")?,
         zxid: number("zookeeper_node_zxid")?,
         voters: number("quorum_size").unwrap_or_default(),

@@ -78,6 +78,8 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             config_version,
             proposes,
             disk_blocked: Srvr(&srvr).is_disk_blocked(),
+            ensemble: Srvr(&srvr).ensemble(),
+            has_lost_writes: Srvr(&srvr).has_lost_writes(),
             loss: Srvr(&srvr).loss(),
             load: load_in(&srvr),
             usage: Usage::parse(&srvr),

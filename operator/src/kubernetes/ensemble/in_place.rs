@@ -92,6 +92,7 @@ pub(crate) async fn update_live_keys(
         near_servers(cx.spec, cx.desired, observed),
         observed.is_whole(),
     );
+    let history = observed.recovery.history.as_ref();
     edit_files(cx, observed, |file, member| {
         let (wanted, zone) = (cx.desired.template(member.role), member.pod.zone.as_ref());
         let near = zone
@@ -103,6 +104,7 @@ pub(crate) async fn update_live_keys(
             zone: zone.map(String::as_str),
             near_servers: near.map(String::as_str),
             sites: sites.as_deref(),
+            history: history.filter(|_| member.role == Role::Voter),
             is_whole,
         };
         live::updated(file, &wanted.keys, &facts)

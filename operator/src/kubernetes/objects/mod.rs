@@ -226,10 +226,10 @@ pub fn member_config(
         probes_from: "127.0.0.1,::1",
     };
     let mut template = desired.template(meant).clone();
-    if observed.was_led() && !may_begin_again(spec, observed) {
-        let (key, value) = NO_NEW_HISTORY;
-        template.keys.insert(key.into(), value.into());
-    }
+    let must_go_on = observed.was_led() && !may_begin_again(spec, observed);
+    let no_new_history = must_go_on.then(|| (NO_NEW_HISTORY.0.into(), NO_NEW_HISTORY.1.into()));
+    template.keys.extend(no_new_history);
+    template.keys.extend(observed.history_keys(spec));
     // From one voter to three, the new members follow before the membership has them.
     let domain = &settings.cluster_domain;
     template.allow_from(&names::host(

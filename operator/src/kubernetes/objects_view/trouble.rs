@@ -172,7 +172,7 @@ fn crash(container: &ContainerStatus) -> Diagnosis {
         EXIT_DAMAGED => of_volume(Cause::DataLost, "its data is damaged"),
         // The server takes its directories for a part of its configuration. So the exit code does
         // not tell a wrong setting from a wrong volume, and only its words do.
-        _ if line.contains("holds the data of another server") => {
+        _ if line.contains("holds the data of ") => {
             of_volume(Cause::ForeignData, "its volume was used before")
         }
         // A port below 1024 is denied in the same words, but without a path.

@@ -63,6 +63,7 @@ fn for_remedies() -> Vec<Run> {
         "huge-cpu ChangePlacement",
         "lost-node RestoreNode",
         "lost-node DeleteNode",
+        "lost-writes SaveLostWrites",
         "lost-node SetAfterNodeLost",
         "silence OpenNetwork",
         "absent-class CorrectStorage",

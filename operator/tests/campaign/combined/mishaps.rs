@@ -52,6 +52,10 @@ pub const MISHAPS: Table = &[
     ("silence", Event(|it| silence(it, u32::MAX))),
     ("node-gone", Event(|it| it.remove_node(&node_of(it, 1)))),
     ("damage", Event(|it| it.damage(1))),
+    (
+        "lost-writes",
+        Event(|it| volume(it, 1).has_lost_writes = true),
+    ),
     ("deleted-claim", Event(|it| delete_claim(it, 1))),
     ("two-lost", Event(|it| lose_volumes(it, &[2, 3]))),
     ("all-lost", Event(|it| lose_volumes(it, &[1, 2, 3]))),

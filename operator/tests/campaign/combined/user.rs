@@ -166,6 +166,7 @@ fn repair(world: &mut World, advice: &Advice, remedy: Remedy) -> Option<bool> {
         Remedy::MakeRoom => !take(&mut world.no_room_for).is_empty(),
         Remedy::DeleteZnodes => world.ensemble.tree_bytes.replace(TREE_BYTES) > Some(TREE_BYTES),
         Remedy::FreeSpace => take(&mut volume(world, advice.member?).full),
+        Remedy::SaveLostWrites => take(&mut volume(world, advice.member?).has_lost_writes),
         Remedy::EmptyVolume => take(&mut volume(world, advice.member?).is_foreign),
         Remedy::ReadLogs => take(&mut volume(world, advice.member?).has_io_errors),
         Remedy::RepairBackup | Remedy::BringBackCopy => take(&mut world.tasks.bucket_is_away),

@@ -6,15 +6,14 @@
 //! server that has lost data takes part like an observer, until a leader that was elected without
 //! its vote has sent it everything.
 //!
-//! An empty disk may belong to a new server or to one that lost its data. It counts as new only
-//! when every voter is empty, because then there is nothing to lose.
-
-use std::collections::BTreeSet;
+//! A copy of a disk is no better, because the original may have gone on. If too few voters are
+//! whole to elect a leader, see `beginning`.
 
 use crate::peer::core::PeerCore;
 use crate::peer::effect::{Effect, Effects};
 use crate::peer::election::vote::Vote;
 use crate::proto::election::{Notification, PeerState};
+use crate::proto::identity::Identity;
 use crate::proto::quorum::Proposal;
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -29,6 +28,8 @@ pub enum HistoryState {
     Empty,
     /// Something that it acknowledged is missing.
     Lost,
+    /// The files are a copy. They lack whatever the original has acknowledged since.
+    Copied,
 }
 
 /// The state found on disk at startup.
@@ -46,6 +47,10 @@ pub struct Recovered {
     pub last_seen_config: Option<QuorumConfig>,
     /// Tells if this history is complete.
     pub history_state: HistoryState,
+    /// The history is known to be committed up to here.
+    pub committed: Zxid,
+    /// Whose history it is.
+    pub identity: Identity,
 }
 
 /// The news in a vote about its sender's history.
@@ -221,7 +226,7 @@ impl PeerCore {
                 zxid: NO_HISTORY,
                 leader: self.my_id,
             },
-            HistoryState::Lost | HistoryState::Whole => Vote::NONE,
+            HistoryState::Lost | HistoryState::Copied | HistoryState::Whole => Vote::NONE,
         }
     }
 
@@ -249,14 +254,6 @@ impl PeerCore {
             HistoryNews::Empty
         } else {
             HistoryNews::NothingNew
-        }
-    }
-
-    /// Lets this server vote if no voter has any history: then it is a new one.
-    pub(crate) fn begin_if_all_are_empty(&mut self, effects: &mut Effects) {
-        let has_none = |id: &ServerId| *id == self.my_id || self.loss.known_empty.contains(id);
-        if self.history_state == HistoryState::Empty && self.configs.voters().iter().all(has_none) {
-            self.mark_whole(effects);
         }
     }
 
@@ -296,7 +293,12 @@ impl PeerCore {
     }
 
     pub(crate) fn mark_whole(&mut self, effects: &mut Effects) {
-        self.history_state = HistoryState::Whole;
+        (self.history_state, self.loss.is_copy) = (HistoryState::Whole, false);
+        if let Some(generation) = self.identities.granted.take() {
+            let mut identity = self.identities.own.clone();
+            identity.seat(self.my_id, generation);
+            self.set_identity(identity, effects);
+        }
         if self.keeps_disk {
             effects.push(Effect::HistoryWhole);
         }
@@ -309,38 +311,52 @@ impl PeerCore {
     /// not to follow it. If it does neither, the others have forgotten their promise: see
     /// [`is_overruled_by`](Self::is_overruled_by).
     pub(crate) fn is_ahead_of(&self, leader: &Notification) -> bool {
-        let has_history = self.is_whole() || self.elections.older_leader.is_some();
+        let has_history = self.is_whole() || self.loss.is_overruled;
         let is_voter = self.configs.is_voter(self.my_id);
         has_history && is_voter && leader.peer_epoch < self.epochs.current
     }
 
-    /// True if such a leader has led for long, and a quorum follows it. This server's vote could
-    /// then cost the others what they have acknowledged, so it stops voting. Only the administrator
-    /// can decide whose history counts.
+    /// Notes since when a server says that it leads with an older epoch than this one's.
+    pub(crate) fn note_older_leader(&mut self, now: Time, leader: &Notification) {
+        let (id, round) = (leader.leader, leader.round);
+        let older = &mut self.elections.older_leader;
+        let is_known = older.is_some_and(|old| (old.0, old.1) == (id, round));
+        if leader.state == PeerState::Leading
+            && leader.peer_epoch < self.epochs.current
+            && !is_known
+        {
+            *older = Some((id, round, now));
+        }
+    }
+
+    /// True if such a leader has led for long, and a quorum follows it.
     ///
     /// The leader's word is not enough. A deposed leader that is suspended still says that it leads
     /// whenever it wakes for a moment.
+    pub(crate) fn has_outlasted(&self, now: Time, leader: ServerId) -> bool {
+        // A leader may take this long to collect promises, and as long again until its history has
+        // been taken over.
+        let is_old = |(id, _, since): (ServerId, i64, Time)| {
+            id == leader && now >= since.after(2 * self.timing.init_ms())
+        };
+        let follows = |voter| self.reaches(voter) && self.follows(voter, leader);
+        self.elections.older_leader.is_some_and(is_old) && self.configs.is_quorum(follows)
+    }
+
+    /// True if such a leader has [outlasted](Self::has_outlasted) this voter's epoch. Its vote
+    /// could then cost the others what they have acknowledged, so it stops voting. Only the
+    /// administrator can decide whose history counts.
     pub(crate) fn is_overruled_by(
         &mut self,
         now: Time,
         leader: &Notification,
         effects: &mut Effects,
     ) -> bool {
-        let (id, round) = (leader.leader, leader.round);
-        let heard = self
-            .elections
-            .older_leader
-            .filter(|old| (old.0, old.1) == (id, round));
-        let (.., since) = *self
-            .elections
-            .older_leader
-            .insert(heard.unwrap_or((id, round, now)));
-        // A leader may take this long to collect promises, and as long again until its history has
-        // been taken over.
-        let follows = |voter| self.reaches(voter) && self.follows(voter, id);
-        if now < since.after(2 * self.timing.init_ms()) || !self.configs.is_quorum(follows) {
+        let id = leader.leader;
+        if !self.has_outlasted(now, id) {
             return false;
         }
+        self.loss.is_overruled = true;
         self.history_state = HistoryState::Lost;
         // An earlier repair must not give the vote back.
         self.loss.is_restored = false;
@@ -349,31 +365,5 @@ impl PeerCore {
             "server {id} leads with epoch {theirs}, and this server is of epoch {ours}: the others were started again with empty or older data, and lack what this server has. It neither follows nor votes. To accept their data, empty this server's version-2 directories"
         )));
         true
-    }
-
-    /// Logs why this server does not vote, if it does not.
-    pub(crate) fn explain_not_voting(&self, effects: &mut Effects) {
-        let ids = |ids: &BTreeSet<ServerId>| {
-            let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
-            ids.join(", ")
-        };
-        let mut others: BTreeSet<ServerId> = self.configs.voters().into_iter().collect();
-        if self.is_whole() || !others.remove(&self.my_id) {
-            return;
-        }
-        let why = match self.history_state {
-            HistoryState::Empty => {
-                let unknown: BTreeSet<ServerId> = &others - &self.loss.known_empty;
-                format!(
-                    "this server has no history and may have lost it: it takes part without a vote until a leader has sent it everything, or until voters {} report that they have none either",
-                    ids(&unknown)
-                )
-            }
-            HistoryState::Lost | HistoryState::Whole => format!(
-                "the history of this server is damaged: it takes part without a vote until a leader has sent it everything. Until then, the other voters ({}) must elect a leader by themselves",
-                ids(&others)
-            ),
-        };
-        effects.push(Effect::NotVoting(why));
     }
 }

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::peer::core::history_state::Word;
 use crate::peer::core::lists::List;
 use crate::peer::election::vote::Vote;
-use crate::zxid::{Epoch, ServerId, Time};
+use crate::peer::timing::Timing;
+use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
 /// The epochs that this server has promised and reached.
 pub(crate) struct Epochs {
@@ -88,18 +89,42 @@ pub(crate) struct Loss {
     /// True once a leader has restored everything that this server may have lost before its
     /// restart.
     pub(crate) is_restored: bool,
+    /// True once it has given up its vote, because a quorum follows a leader with an older epoch.
+    pub(crate) is_overruled: bool,
+    /// When this process started.
+    pub(crate) started_at: Time,
+    /// True if its files are a copy, until it has been in step with a quorum.
+    pub(crate) is_copy: bool,
+    /// On a copy: the positions of the voters that look for a leader.
+    pub(crate) positions: BTreeMap<ServerId, Zxid>,
+    /// The greatest of those, once it has heard all.
+    pub(crate) floor: Zxid,
 }
 
 impl Loss {
-    pub(super) fn new(now: Time, votes_from: Time) -> Self {
+    pub(super) fn new(now: Time, is_copy: bool) -> Self {
         Self {
             known_empty: BTreeSet::new(),
-            votes_from,
+            votes_from: now,
             not_leading: BTreeMap::new(),
             forgetful: BTreeSet::new(),
             still_forgetful: BTreeSet::new(),
             asked_at: now,
             is_restored: false,
+            is_overruled: false,
+            started_at: now,
+            is_copy,
+            positions: BTreeMap::new(),
+            floor: Zxid::ZERO,
         }
+    }
+
+    /// Promises were made under this server's id that it does not know of. It waits until no leader
+    /// can still rely on one.
+    pub(super) fn forget_promises(&mut self, now: Time, timing: &Timing) {
+        // The other server's clock may run at half the speed of this one's.
+        self.votes_from = now.after(2 * timing.init_ms());
+        self.not_leading.clear();
+        self.is_restored = false;
     }
 }

@@ -1,7 +1,10 @@
 //! State that a peer keeps in every role: its identity, epochs, configurations, history and last
 //! vote.
 
+mod beginning;
+mod commits;
 pub mod history_state;
+pub(crate) mod identity;
 mod lag;
 mod lists;
 mod memory;
@@ -14,6 +17,7 @@ use zoo::server_list::Role;
 
 use crate::limits;
 use crate::peer::core::history_state::{HistoryState, Recovered};
+use crate::peer::core::identity::Identities;
 use crate::peer::core::lag::Lag;
 use crate::peer::core::memory::{Elections, Epochs, Loss};
 use crate::peer::core::standby::Standby;
@@ -22,6 +26,7 @@ use crate::peer::election::vote::Vote;
 use crate::peer::timing::Timing;
 use crate::peer::zab::history::History;
 use crate::proto::election::{Notification, PeerState};
+use crate::proto::identity::Card;
 use crate::quorum::config::QuorumConfig;
 use crate::quorum::configs::Configs;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -87,6 +92,12 @@ pub struct PeerOptions {
     pub max_snapshots: Option<usize>,
     /// The longest time that an observer waits before it connects again.
     pub observer_delay_ms: u64,
+    /// The ensemble that this server must belong to ("history.ensemble").
+    pub ensemble: Option<i64>,
+    /// The history is known to have come this far, so nobody leads with less ("history.atLeast").
+    pub at_least: Zxid,
+    /// A random number of this process.
+    pub entropy: i64,
 }
 
 impl PeerOptions {
@@ -122,6 +133,7 @@ pub(crate) struct PeerCore {
     pub(crate) epochs: Epochs,
     pub(crate) elections: Elections,
     pub(crate) loss: Loss,
+    pub(crate) identities: Identities,
     pub(crate) configs: Configs,
     pub(crate) history: History,
     /// True while the disk accepts no writes.
@@ -164,17 +176,15 @@ impl PeerCore {
             recent,
             last_seen_config,
             history_state,
+            committed,
+            identity,
         } = recovered;
         let keeps_disk = config.keeps_disk(last_seen_config.as_ref());
         let copied_to = copied_before_start(&config, options, accepted_epoch, last_zxid);
-        // If its disk was lost, so were the promises it made before the restart. It then waits
-        // until no leader can still rely on one.
-        let remembers = keeps_disk && history_state == HistoryState::Whole;
-        let votes_from = match remembers {
-            true => now,
-            // The other server's clock may run at half the speed of this one's.
-            false => now.after(2 * config.timing.init_ms()),
-        };
+        let mut loss = Loss::new(now, keeps_disk && history_state == HistoryState::Copied);
+        if !keeps_disk || history_state != HistoryState::Whole {
+            loss.forget_promises(now, &config.timing);
+        }
         Self {
             my_id: config.my_id,
             observer: config.is_observer(),
@@ -189,9 +199,10 @@ impl PeerCore {
                 owes_current: false,
             },
             elections: Elections::new(),
-            loss: Loss::new(now, votes_from),
+            loss,
+            identities: Identities::new(identity),
             configs: Configs::new(config.config),
-            history: History::recovered(recent, last_zxid),
+            history: History::recovered(recent, last_zxid).with_commits_to(committed),
             disk_blocked: false,
             history_state: match keeps_disk {
                 true => history_state,
@@ -259,14 +270,21 @@ impl PeerCore {
     /// that this server's files merely fail to name, a later epoch would let this server win the
     /// next election there.
     pub(crate) fn is_standalone(&self) -> bool {
-        let me = self.configs.committed().member(self.my_id);
-        let has_room = self.history.last().counter() < self.last_counter;
-        me.is_some_and(|me| me.addresses.is_empty()) && has_room
+        !self.has_addresses() && self.history.last().counter() < self.last_counter
     }
 
-    /// True if there is an election connection to this server that works in both directions.
+    /// False if it was started without a list of servers.
+    pub(crate) fn has_addresses(&self) -> bool {
+        let me = self.configs.committed().member(self.my_id);
+        me.is_none_or(|me| !me.addresses.is_empty())
+    }
+
+    /// True if there is an election connection to this server that works in both directions, and it
+    /// is of this ensemble.
     pub(crate) fn reaches(&self, id: ServerId) -> bool {
-        id == self.my_id || self.elections.links.get(&id) == Some(&true)
+        let is_foreign = |card: &Card| self.is_foreign(card.ensemble);
+        let is_linked = self.elections.links.get(&id) == Some(&true);
+        id == self.my_id || is_linked && !self.identities.card_of(id).is_some_and(is_foreign)
     }
 
     /// True if the log must make progress first: until then, this server cannot say in an election
@@ -322,6 +340,7 @@ impl PeerCore {
         }
         self.keeps_disk = true;
         effects.push(Effect::KeepData);
+        self.note_identity(effects);
         // There was no disk to note it on, and the wrong tree is about to be written to this one.
         if self.has_mismatch() && !mutant!(NewDiskLacksMismatch) {
             effects.push(Effect::NoteMismatch(true));
@@ -345,6 +364,7 @@ impl PeerCore {
         let will_vote = self.configs.proposed().is_some_and(|c| c.is_voter(me));
         (self.configs.committed().is_voter(me) && !self.observer || will_vote)
             && self.is_whole()
+            && self.position() >= self.floor()
             && (self.lacks_for_promotion().is_none() || mutant!(ShortStandbyLeads))
     }
 
@@ -364,6 +384,7 @@ impl PeerCore {
             peer_epoch: vote.peer_epoch,
             version: Notification::VERSION,
             config: self.list_for(to, state).to_owned(),
+            card: Some(self.card()),
         }
     }
 

@@ -13,8 +13,9 @@
 //! ```
 
 use crate::limits;
+use crate::peer::cause::LeaveCause;
 use crate::peer::core::PeerCore;
-use crate::peer::effect::{Effect, Effects, HOME};
+use crate::peer::effect::{Effect, Effects, HOME, Leave};
 use crate::proto::election::Notification;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
@@ -121,7 +122,7 @@ impl PeerCore {
         leader: ServerId,
         path: &str,
         effects: &mut Effects,
-    ) {
+    ) -> Leave {
         let pause_ms = self
             .timing
             .doubled(self.timing.connect_ms, self.elections.slow_attempts);
@@ -135,6 +136,10 @@ impl PeerCore {
         self.warn(leader, format!(
             "{source}, but lacks what this standby has at {path:?}: it does not follow. If this lasts, the source has lost data, or is another ensemble. {FIX}"
         ), effects);
+        Leave::look(
+            LeaveCause::SourceBehind,
+            "the source lacks data of this standby",
+        )
     }
 }
 

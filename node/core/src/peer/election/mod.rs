@@ -14,13 +14,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::peer::core::history_state::HistoryNews;
 use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::Effect;
 use crate::proto::election::{Notification, PeerState};
 use crate::zxid::{ServerId, Time};
 
 mod bans;
+mod barred;
 pub mod vote;
 
 use vote::Vote;
@@ -107,7 +107,8 @@ impl Election {
             changes_of_mind: 0,
             answered: BTreeMap::new(),
         };
-        cx.core.begin_if_all_are_empty(cx.effects);
+        cx.core.loss.positions.clear();
+        cx.core.begin_if_all_are_heard(cx.now, cx.effects);
         cx.core.explain_not_voting(cx.effects);
         election.own = election.own_vote(cx.core);
         election.proposal = election.own;
@@ -164,6 +165,7 @@ impl Election {
         if self.abstain_until.is_some_and(|at| at <= cx.now) {
             self.abstain_until = None;
         }
+        self.begin_if_all_are_heard(cx);
         self.update_bans(cx.now, cx.core);
         self.reconsider(cx);
         if self.resend_at <= cx.now {
@@ -207,16 +209,14 @@ impl Election {
         n: &Notification,
     ) -> Option<Elected> {
         let heard = Heard {
-            vote: Vote {
-                peer_epoch: n.peer_epoch,
-                zxid: n.zxid,
-                leader: n.leader,
-            },
+            vote: n.into(),
             round: n.round,
             state: n.state,
             versioned: n.version > 0,
         };
         let word = cx.core.note_history(from, n, is_first);
+        cx.core.note_position(from, n, is_first);
+        cx.core.note_older_leader(cx.now, n);
         match n.state {
             PeerState::Looking if cx.core.is_barred() => self.hear_while_barred(cx, from, word),
             PeerState::Looking => self.hear_looking(cx, from, heard),
@@ -240,39 +240,11 @@ impl Election {
                 None
             }
             // The next resend asks it again.
+            PeerState::Leading if cx.core.doubts(cx.now, from, n.peer_epoch) => None,
+            PeerState::Leading if cx.core.leads_with_too_little(n) => None,
             PeerState::Leading if cx.core.has_just_refused(cx.now, from) => None,
             PeerState::Following | PeerState::Leading => self.hear_settled(cx, from, heard),
         }
-    }
-
-    /// Handles a vote while this server must not vote itself. All that matters then is if the
-    /// others have a history.
-    fn hear_while_barred(
-        &mut self,
-        cx: &mut Context<'_>,
-        from: ServerId,
-        word: HistoryNews,
-    ) -> Option<Elected> {
-        match word {
-            HistoryNews::Empty => {}
-            HistoryNews::PerhapsEmpty => {
-                // The sender answers this in any case: if it is looking for a leader, because our
-                // round is older; if it has one, because it answers every server that is looking.
-                self.request_vote(cx, from);
-                return None;
-            }
-            HistoryNews::NothingNew => return None,
-        }
-        cx.core.begin_if_all_are_empty(cx.effects);
-        if !cx.core.is_whole() {
-            cx.core.explain_not_voting(cx.effects);
-            return None;
-        }
-        self.own = self.own_vote(cx.core);
-        self.proposal = self.own;
-        self.quiet_since = cx.now;
-        self.send_vote_to_all(cx);
-        self.decide(cx.now, cx.core)
     }
 
     fn hear_looking(
@@ -379,7 +351,9 @@ impl Election {
         vote == self.own
             || core.configs.last_seen().may_lead(id)
                 && (vote.peer_epoch, vote.zxid) >= (self.own.peer_epoch, self.own.zxid)
+                && vote.position() >= core.floor()
                 && core.reaches(id)
+                && !core.is_outsider(id)
     }
 
     /// See [`PeerCore::is_stranger_to`]. No server votes for a shorter history than its own.
@@ -514,8 +488,10 @@ impl Election {
             return None;
         }
         // Wait neither for unreachable servers nor for a leader that was just lost.
-        let is_out =
-            |id: &ServerId| core.elections.links.get(id) == Some(&false) || core.avoids(now, *id);
+        let is_out = |id: &ServerId| {
+            let is_down = core.elections.links.get(id) == Some(&false);
+            is_down || core.avoids(now, *id) || core.is_outsider(*id)
+        };
         if core
             .configs
             .voters()
@@ -553,14 +529,6 @@ impl Election {
                     .notification(to, PeerState::Looking, self.round, self.proposal);
             cx.effects.push(Effect::Notify { to, notification });
         }
-    }
-
-    /// Asks a server for its vote. Round 0 makes it answer, whatever it knows already.
-    fn request_vote(&self, cx: &mut Context<'_>, to: ServerId) {
-        let notification = cx
-            .core
-            .notification(to, PeerState::Looking, 0, self.proposal);
-        cx.effects.push(Effect::Notify { to, notification });
     }
 
     fn send_vote_to_all(&self, cx: &mut Context<'_>) {

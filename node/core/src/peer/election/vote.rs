@@ -1,5 +1,6 @@
 //! A vote, and when one is better than another.
 
+use crate::proto::election::Notification;
 use crate::zxid::{Epoch, ServerId, Zxid};
 
 /// A server's choice of leader. The greater vote is better: first the newer history, then the
@@ -24,6 +25,21 @@ impl Vote {
 
     /// Stands for no candidate, in the vote of a server that may not be elected itself.
     pub const NOBODY: ServerId = ServerId(i64::MIN);
+
+    /// The end of the candidate's history, or the start of its epoch if that is later.
+    pub(crate) fn position(self) -> Zxid {
+        self.zxid.max(self.peer_epoch.max(Epoch(0)).start())
+    }
+}
+
+impl From<&Notification> for Vote {
+    fn from(n: &Notification) -> Self {
+        Self {
+            peer_epoch: n.peer_epoch,
+            zxid: n.zxid,
+            leader: n.leader,
+        }
+    }
 }
 
 #[cfg(test)]

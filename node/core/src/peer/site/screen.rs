@@ -43,7 +43,7 @@ fn of_site(cx: &mut Context<'_>, link: LinkId, packet: Packet) -> Option<Input> 
 
 fn oversteps(core: &PeerCore, packet: &Packet) -> bool {
     match packet {
-        Packet::FollowerInfo { .. } => true,
+        Packet::FollowerInfo { .. } | Packet::Identity(_) => true,
         // Otherwise it would take the place of that member's connection.
         Packet::ObserverInfo { info, .. } => [core.configs.committed(), core.configs.last_seen()]
             .iter()

@@ -47,6 +47,8 @@ pub(crate) struct History {
     epoch_end: Zxid,
     last: Zxid,
     applied: Zxid,
+    /// The last transaction that is known to be committed. After a start, the tree may have more.
+    committed: Zxid,
     flushed: Zxid,
     rewrite: Rewrite,
 }
@@ -68,9 +70,32 @@ impl History {
             epoch_end: Zxid::ZERO,
             last,
             applied: last,
+            committed: Zxid::ZERO,
             flushed: last,
             rewrite,
         }
+    }
+
+    /// The same history, of which this much is known to be committed.
+    pub(crate) fn with_commits_to(self, committed: Zxid) -> Self {
+        let committed = committed.min(self.last);
+        Self { committed, ..self }
+    }
+
+    pub(crate) fn committed(&self) -> Zxid {
+        self.committed
+    }
+
+    /// A quorum has all that is in the tree. The start of an epoch is no transaction.
+    pub(crate) fn confirm(&mut self) {
+        if self.applied.counter() != 0 {
+            self.committed = self.applied;
+        }
+    }
+
+    /// The history is about to be replaced by one that lacks its commits.
+    pub(crate) fn forget_commits(&mut self) {
+        self.committed = Zxid::ZERO;
     }
 
     pub(crate) fn keep(&mut self, count: usize) {
@@ -218,7 +243,7 @@ impl History {
     /// Returns the oldest transaction that is not in the tree yet, and counts it as applied.
     pub(crate) fn apply_next(&mut self) -> Option<Proposal> {
         let proposal = self.entries.get(self.count_up_to(self.applied))?.clone();
-        self.applied = proposal.zxid;
+        (self.applied, self.committed) = (proposal.zxid, proposal.zxid);
         self.trim();
         Some(proposal)
     }
@@ -252,6 +277,7 @@ impl History {
         }
         self.logged_since = self.logged_since.min(zxid);
         self.applied = self.applied.min(zxid);
+        self.committed = self.committed.min(zxid);
         self.flushed = self.flushed.min(zxid);
         self.rewrite = Rewrite::Truncating;
     }
@@ -304,6 +330,7 @@ impl History {
         self.bytes = 0;
         self.base_txn = None;
         self.logged_since = zxid;
+        self.committed = self.committed.min(zxid);
         (self.base, self.last, self.applied, self.flushed) = (zxid, zxid, zxid, zxid);
     }
 

@@ -10,6 +10,7 @@ use crate::peer::core::PeerCore;
 use crate::peer::effect::Answer;
 use crate::peer::timing::{Silence, Timing};
 use crate::proto::feature_level::FeatureLevel;
+use crate::proto::identity::Identity;
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
@@ -71,6 +72,12 @@ pub(crate) struct LearnerLink {
     pub(crate) snapshot_since: Option<Time>,
     /// The last proposal that it acknowledged before NEWLEADER.
     pub(crate) early_ack: Option<Zxid>,
+    /// On a follower with this ensemble's id: the generation of its disk.
+    pub(crate) generation: Option<i64>,
+    /// The identity that it has last reported to be on its disk.
+    pub(crate) noted: Option<Box<Identity>>,
+    /// The generation that it gets once a quorum has noted that.
+    pub(crate) wanted_seat: Option<i64>,
     /// Watches its answers to pings, once it serves.
     pub(crate) silence: Silence,
     /// The rounds of pings that it has not answered yet, in order, each with the time of its ping.
@@ -109,6 +116,9 @@ impl LearnerLink {
             log_check: LogCheck::Due,
             snapshot_since: None,
             early_ack: None,
+            generation: None,
+            noted: None,
+            wanted_seat: None,
             silence: Silence::new(now),
             pings: VecDeque::new(),
             round: 0,

@@ -4,6 +4,7 @@
 use super::history::History;
 use super::learner_link::{LearnerLink, LearnerState};
 use crate::peer::core::history_state::NO_HISTORY;
+use crate::peer::core::identity::record;
 use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, LinkId};
 use crate::peer::logged_diff::LoggedDiff;
@@ -139,6 +140,9 @@ pub(crate) fn send_history(
 ) {
     let history = &cx.core.history;
     let mut send = |packet| cx.effects.send(link, packet);
+    if learner.feature_level.has_identities() {
+        send(record(cx.core.offered_identity()));
+    }
     let start = cx.core.epochs.current.start();
     let plan = plan_sync(last_zxid, history, committed, start);
     let would_skip = learner.keeps_log && (Zxid(1)..committed).contains(&last_zxid);

@@ -38,6 +38,11 @@ pub(crate) enum Event {
         node: ServerId,
         life: u64,
     },
+    /// A server has written its identity in the background.
+    SaveIdentity {
+        node: ServerId,
+        life: u64,
+    },
     DialArrives {
         from: ServerId,
         life: u64,
@@ -118,6 +123,7 @@ impl World {
             | Event::Snapshot { node, .. }
             | Event::Tick { node, .. }
             | Event::Flush { node, .. }
+            | Event::SaveIdentity { node, .. }
             | Event::EndTurn { node, .. }
             | Event::Chunk { node, .. } => Some(*node),
             Event::DialArrives { to, .. } => Some(*to),
@@ -276,6 +282,7 @@ impl World {
                     self.flush(node);
                 }
             }
+            Event::SaveIdentity { node, life } => self.save_identity(node, life),
             Event::DialArrives {
                 from,
                 life,
@@ -301,6 +308,14 @@ impl World {
             Event::Serve { id } => self.serve(id),
             Event::Wake { client } => self.wake(client),
             Event::Resume { node, life } => self.resume(node, life),
+        }
+    }
+
+    fn save_identity(&mut self, id: ServerId, life: u64) {
+        if self.lives(id, life)
+            && let Some(saved) = self.nodes.get_mut(&id).unwrap().disk.save_identity()
+        {
+            self.step(id, Input::IdentityNoted(Box::new(saved)));
         }
     }
 

@@ -8,6 +8,7 @@ pub(super) mod history;
 
 use std::path::PathBuf;
 
+use node_core::proto::identity::EnsembleId;
 use node_core::zxid::{Epoch, Zxid};
 
 use super::{StoreOptions, recovery};
@@ -17,7 +18,7 @@ use crate::notes::log_place::{self, INCOMPLETE, Link};
 use crate::notes::marks::{self, Known};
 use crate::notes::not_voting::{self, ASIDE, Half, NotVoting, PLACE_ASIDE};
 use crate::notes::standalone::{self, Alone};
-use crate::notes::{Note, epoch, initialize, log_ends};
+use crate::notes::{Note, epoch, identity, initialize, log_ends};
 use crate::{StorageError, snapshot};
 
 /// More writes than the marks can count between two starts: that takes decades at 10,000 flushes a
@@ -38,6 +39,7 @@ pub(super) struct Scan<'a> {
     /// The number of the history that has begun under the not-voting note.
     pub(super) begun: Option<u64>,
     pub(super) alone: Note<Alone>,
+    pub(super) ensemble: EnsembleId,
     pub(super) is_declared_new: bool,
     /// Snapshots that end with `.tmp` or `.new`, each with its final path, if Apache's server may
     /// have started from them. It ignores these endings. Even an older or a broken one may be the
@@ -79,6 +81,7 @@ impl<'a> Scan<'a> {
             not_voting: not_voting::read(dirs)?,
             begun: log_place::read_pair(snap.dir, not_voting::FILE)?,
             alone: standalone::find(dirs)?,
+            ensemble: identity::read(snap.dir)?.ensemble,
             is_declared_new: initialize::is_there(dirs),
             used_by_apache: used_by_apache.collect(),
             epochs,
@@ -89,6 +92,13 @@ impl<'a> Scan<'a> {
     /// The content of the marks, unless they are missing or damaged.
     pub(super) fn known(&self) -> Option<Known> {
         self.marks.whole().map(|(_, known)| known)
+    }
+
+    /// The marks of files that were copied from a running server, and have not been used since.
+    pub(super) fn of_running_copy(&self) -> Option<Known> {
+        let is_unused = self.not_voting.is_none() && !self.epochs.has_apache_joined();
+        self.known()
+            .filter(|it| it.is_copy && it.is_open && is_unused)
     }
 
     /// True if any file holds history, or is a note about one.

@@ -9,11 +9,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use crate::crd::recovery::{CopyStatus, INTACT};
 use crate::membership::{Role, ServerId};
 use crate::observed::backup::Bucket;
+use crate::observed::recovery::{Disk, Shortfall};
 use crate::observed::{Instance, Member, Observed, Unrecoverable, epoch};
 use crate::wanted::valid_spec::ValidSpec;
 
-/// True if too few voters have data to ever elect a leader. Voters without volumes have no way
-/// back, and may begin again by themselves.
+/// True if the voters' data can never elect a leader: too few have any, or none has enough. Voters
+/// without volumes have no way back, and may begin again by themselves.
 pub(crate) fn is_quorum_lost(spec: &ValidSpec, observed: &Observed) -> bool {
     if !observed.was_led()
         || observed.members.values().any(Member::serves)
@@ -22,9 +23,46 @@ pub(crate) fn is_quorum_lost(spec: &ValidSpec, observed: &Observed) -> bool {
     {
         return false;
     }
-    let may_vote =
-        |id: &ServerId| matches!(data(observed.members.get(id)), Data::Intact | Data::Unknown);
-    voters(observed).into_iter().filter(may_vote).count() <= voter_count(observed) / 2
+    let states = Vec::from_iter(
+        voters(observed)
+            .iter()
+            .map(|id| data(observed.members.get(id))),
+    );
+    // Copies vote once they have heard every voter.
+    let all_can_answer = !states
+        .iter()
+        .any(|it| matches!(it, Data::Gone | Data::Damaged));
+    let may_vote = |state: &&Data| match state {
+        Data::Intact | Data::Unknown => true,
+        Data::Copied => all_can_answer,
+        Data::Incomplete | Data::Empty | Data::Damaged | Data::Gone => false,
+    };
+    let are_all_known = !states.iter().any(|it| matches!(it, Data::Unknown));
+    states.iter().filter(may_vote).count() <= voter_count(observed) / 2
+        || are_all_known && shortfall(observed).is_some()
+}
+
+/// What the voters that answer lack, if none of them has all that was committed.
+pub(crate) fn shortfall(observed: &Observed) -> Option<Shortfall> {
+    let members = voters(observed)
+        .into_iter()
+        .filter_map(|id| observed.members.get(&id));
+    let disks = Vec::from_iter(members.filter_map(|it| it.disk));
+    let usable = disks.iter().filter(|it| it.can_vote || it.is_copy);
+    let longest = usable.map(|it| it.position()).max()?;
+    let needed = disks.iter().filter_map(|it| it.short_of).max()?;
+    (longest < needed).then_some(Shortfall { longest, needed })
+}
+
+/// True for an observer that keeps emptied voters from beginning again, in an ensemble that has
+/// given up all volumes. Its data goes with its pod, too.
+pub(crate) fn holds_up_new_history(spec: &ValidSpec, observed: &Observed, member: &Member) -> bool {
+    let is_empty = |id| matches!(data(observed.members.get(&id)), Data::Empty);
+    spec.voters.storage.ephemeral
+        && spec.observers.storage.ephemeral
+        && member.pod.name.is_some()
+        && member.disk.is_some_and(|it| it.position() > 0)
+        && observed.with_role(Role::Voter).all(is_empty)
 }
 
 /// The copies to choose from, the best one first. Empty if there is nothing to recover from.
@@ -76,6 +114,8 @@ pub(super) fn voters(observed: &Observed) -> BTreeSet<ServerId> {
 #[derive(Clone, Copy)]
 enum Data {
     Intact,
+    /// Intact, but a copy of the files.
+    Copied,
     Incomplete,
     Unknown,
     Empty,
@@ -86,7 +126,7 @@ enum Data {
 impl Data {
     fn word(self) -> &'static str {
         match self {
-            Self::Intact => INTACT,
+            Self::Intact | Self::Copied => INTACT,
             Self::Incomplete => "incomplete",
             Self::Unknown => "unknown",
             Self::Empty => "empty",
@@ -110,6 +150,7 @@ fn data(member: Option<&Member>) -> Data {
         None => Data::Unknown,
         Some(disk) if disk.can_vote && disk.epoch > 0 => Data::Intact,
         Some(disk) if disk.can_vote => Data::Unknown,
+        Some(disk) if disk.is_copy => Data::Copied,
         Some(disk) if disk.zxid > 0 => Data::Incomplete,
         Some(_) => Data::Empty,
     }
@@ -121,7 +162,7 @@ fn of_member(observed: &Observed, id: ServerId) -> (Option<u64>, CopyStatus) {
     let data = data(member.filter(|it| !it.lost_its_volume()));
     let disk = member
         .and_then(|it| it.disk)
-        .filter(|_| matches!(data, Data::Intact | Data::Incomplete));
+        .filter(|_| matches!(data, Data::Intact | Data::Copied | Data::Incomplete));
     let copy = CopyStatus {
         member: Some(id.0),
         role: member.map_or(Role::Voter, |it| it.role).to_string(),
@@ -130,8 +171,7 @@ fn of_member(observed: &Observed, id: ServerId) -> (Option<u64>, CopyStatus) {
         state: data.word().into(),
         until: None,
     };
-    // A leader has given it the whole history before its epoch.
-    (disk.map(|it| it.zxid.max(it.epoch << 32)), copy)
+    (disk.map(Disk::position), copy)
 }
 
 fn of_backup(observed: &Observed) -> (Option<u64>, CopyStatus) {

@@ -11,6 +11,7 @@
 //! into a new member.
 
 pub(crate) mod copies;
+mod history;
 mod resolve;
 pub(crate) mod status;
 

@@ -26,6 +26,7 @@ pub(crate) fn record(
         };
         status.initial.get_or_insert_with(|| alone.clone());
         (status.membership, status.recovery) = (Some(alone), Some(*record.clone()));
+        status.history = None;
         is_spent |= record.phase == Phase::Stopping;
     }
     status.spent_consent = spec.recover_from.clone().filter(|_| is_spent);

@@ -158,7 +158,7 @@ fn is_owned(key: &str, owned: &str) -> bool {
 
 /// Keys that the operator manages, and why. A name that ends in `.` stands for all keys that begin
 /// with it.
-const OWNED: [(&str, &str); 38] = [
+const OWNED: [(&str, &str); 39] = [
     ("ssl.", TLS),
     ("sslQuorum", TLS),
     ("portUnification", TLS),
@@ -173,6 +173,10 @@ const OWNED: [(&str, &str); 38] = [
     (
         "db.autocreate",
         "only the operator knows whether there is already a history",
+    ),
+    (
+        "history.",
+        "the operator records how far the history has come",
     ),
     ("dataDir", "each member's data lives on its own volume"),
     ("dataLogDir", "each member's data lives on its own volume"),

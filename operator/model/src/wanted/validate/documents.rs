@@ -86,6 +86,9 @@ fn syntax_error(text: &str, error: &serde_saphyr::Error) -> String {
             "not valid YAML: {words}; line {} has a no-break space, which does not count as a space",
             at + 1
         ),
+        None if text.contains("}\n{") || text.contains("}\r\n{") => {
+            format!("not valid YAML or JSON: {words}; between two objects, put a line ---")
+        }
         None => format!("not valid YAML: {words}"),
     }
 }

@@ -331,7 +331,10 @@ fn check_envelope(value: &Value, problems: &mut Vec<Problem>) {
     }
     match value.pointer("/metadata/name") {
         Some(Value::String(name)) => check_name(name, problems),
-        Some(_) => problems.push(Problem::new("metadata.name", "is not a string".into())),
+        Some(_) => problems.push(Problem::new(
+            "metadata.name",
+            "is not a string. Put it in quotes".into(),
+        )),
         None => problems.push(Problem::new(
             "metadata.name",
             "is missing; every ensemble has a name".into(),

@@ -25,6 +25,8 @@ impl Leader {
             Some(DropCause::Protocol)
         } else if info.feature_level().is_below_floor() {
             Some(DropCause::TooOld)
+        } else if let Some(cause) = self.disk_refusal(cx, observer, info) {
+            Some(cause)
         } else if cx.core.is_behind_list_of(info, cx.effects) || is_behind {
             Some(DropCause::OtherMembership)
         } else if self.must_wait(cx, info.id, observer) {

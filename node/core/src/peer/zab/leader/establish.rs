@@ -148,6 +148,9 @@ impl Leader {
         if !cx.core.is_standalone() {
             cx.core.epochs.current = cx.core.epochs.accepted;
         }
+        if cx.core.has_addresses() {
+            cx.core.open_origin();
+        }
         if cx.core.configs.last_seen().version == Zxid::ZERO {
             cx.core.see_config(
                 cx.core
@@ -252,6 +255,9 @@ impl Leader {
         while let Some(proposal) = cx.core.history.apply_next() {
             cx.effects.push(Notice::Commit(proposal));
         }
+        cx.core.history.confirm();
+        cx.core.establish_identity(cx.effects);
+        self.publish_identity(cx);
         let start = cx.core.epochs.current.start().max(cx.core.history.last());
         self.phase = Phase::Broadcast(Proposals::new(start, cx.core.last_counter));
         self.ping_at = cx.now.after(cx.core.timing.beat_ms());
@@ -276,6 +282,10 @@ impl Leader {
         cx.effects.push(Notice::Serve {
             records_moves: true,
         });
+        if cx.core.loss.is_copy {
+            cx.effects.push(Notice::EvictSessions);
+            cx.core.mark_whole(cx.effects);
+        }
         if !cx.core.may_stand() {
             return Err(Leave::look(
                 LeaveCause::NewRole,

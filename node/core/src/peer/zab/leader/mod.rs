@@ -29,6 +29,7 @@ mod dropping;
 mod establish;
 mod repair;
 mod rounds;
+mod seats;
 mod succession;
 
 /// The phase of a leader, named for what it waits for.
@@ -324,6 +325,7 @@ impl Leader {
             }
             Packet::Alive => Ok(()),
             Packet::Health(health) => self.health(cx, link, health),
+            Packet::Identity(message) => self.identity_message(cx, link, message),
             Packet::Ack(zxid) => self.ack(cx, link, zxid),
             Packet::Ping { sessions, .. } => {
                 let sessions = sessions.unwrap_or_default();
@@ -419,6 +421,9 @@ impl Leader {
             link,
             LearnerLink::new(info, observer, state, (cx.now, silent_at)),
         );
+        if let Some(identity) = info.identity.as_ref().filter(|_| !observer) {
+            self.hear_of_seats(cx, link, identity)?;
+        }
         self.advance(cx)
     }
 

@@ -101,8 +101,11 @@ impl Learner {
 
     fn greeting(&self, core: &PeerCore, to: ServerId) -> Packet {
         let accepted_epoch = core.epochs.accepted;
+        let wants_master = to != self.leader;
+        let is_member = !wants_master && !core.is_standby();
         let info = LearnerInfo {
-            wants_master: to != self.leader,
+            wants_master,
+            identity: is_member.then(|| Box::new(core.greeting_identity())),
             ..LearnerInfo::offer(core.my_id, core.version_for(to))
         };
         match self.observer {

@@ -7,8 +7,10 @@
 //! it would take too much memory to keep. Synchronization ends in one transition: once the history
 //! is durable, this server saves the epoch and then acknowledges NEWLEADER.
 
+mod broadcast;
 mod call;
 mod health;
+mod identity;
 mod masters;
 mod question;
 mod stall;
@@ -24,7 +26,7 @@ use super::history::History;
 use super::lease::Answers;
 use crate::peer::cause::LeaveCause;
 use crate::peer::core::{Context, PeerCore};
-use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, Notice};
+use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, Notice};
 use crate::peer::timing::Silence;
 use crate::proto::data::SessionTimeout;
 use crate::proto::feature_level::FeatureLevel;
@@ -85,6 +87,7 @@ pub(crate) struct Learner {
     silence: Silence,
     answers: Answers,
     reports: health::Reports,
+    identity: identity::Exchange,
     /// Only asked by a server that has lost its disk.
     question: Question,
     /// The history is committed up to here, but perhaps not applied yet.
@@ -135,6 +138,7 @@ impl Learner {
             silence: Silence::new(cx.now),
             answers: Answers::default(),
             reports: health::Reports::default(),
+            identity: identity::Exchange::default(),
             question: Question::None,
             committed: Zxid::ZERO,
             is_established: false,
@@ -264,6 +268,7 @@ impl Learner {
                 self.leader_is_alive(cx);
                 return Ok(());
             }
+            Packet::Identity(message) => return self.identity_message(cx, message),
             Packet::Ping { .. } => self.note_ping(cx),
             Packet::NewLeader { .. } => self.replace_history(cx)?,
             _ => {}
@@ -283,8 +288,7 @@ impl Learner {
                 self.agree(cx, epoch)
             }
             Packet::Diff(end) if self.state == State::AwaitingSync => {
-                self.note_committed(end);
-                self.begin_history(&cx.core.history);
+                self.diff(cx, end);
                 Ok(())
             }
             Packet::Trunc { to, txn } if self.state == State::AwaitingSync => {
@@ -370,30 +374,6 @@ impl Learner {
         None
     }
 
-    /// Handles packets that extend or commit the history, before and after UPTODATE.
-    fn broadcast(&mut self, cx: &mut Context<'_>, packet: Packet) -> Result<(), Leave> {
-        match packet {
-            // Once observers serve, they get committed transactions by INFORM.
-            Packet::Proposal(_) | Packet::Commit(_) if self.observer && self.is_broadcasting() => {
-                Ok(())
-            }
-            Packet::Proposal(proposal) => self.log(cx, proposal),
-            Packet::Commit(zxid) => self.commit(cx, zxid),
-            Packet::Inform(proposal) => {
-                let zxid = proposal.zxid;
-                self.log(cx, proposal)?;
-                self.commit(cx, zxid)
-            }
-            Packet::CommitAndActivate { zxid, leader } => self.commit_reconfig(cx, zxid, leader),
-            Packet::InformAndActivate { proposal, leader } => {
-                let zxid = proposal.zxid;
-                self.log(cx, proposal)?;
-                self.commit_reconfig(cx, zxid, leader)
-            }
-            packet => Err(self.unexpected(&packet)),
-        }
-    }
-
     /// More of the history is on disk, perhaps all of it.
     pub(crate) fn flushed(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         if self.state == State::AwaitingOwnDisk
@@ -441,123 +421,6 @@ impl Learner {
             false => durable().for_each(ack),
         }
         self.acked = self.acked.max(flushed);
-    }
-
-    fn log(&mut self, cx: &mut Context<'_>, proposal: Proposal) -> Result<(), Leave> {
-        let last = cx.core.history.last();
-        if !proposal.zxid.follows(last) {
-            return Err(Leave::Look(
-                LeaveCause::Protocol,
-                format!("{} sent {} after {last}", self.leader_name(), proposal.zxid),
-            ));
-        }
-        if let Some(config) = super::reconfig(&proposal).map_err(Leave::protocol)? {
-            cx.core.see_config(config, cx.effects);
-            self.check_promise(cx.core)?;
-        }
-        if proposal.zxid.epoch() < self.epoch || self.master.is_some() {
-            cx.core.copied_to = cx.core.copied_to.max(proposal.zxid);
-        }
-        let synced = matches!(self.state, State::AwaitingOwnDisk | State::AwaitingUpToDate);
-        let to_disk = cx.core.keeps_disk && !(synced && mutant!(Zk4785));
-        if to_disk {
-            cx.effects.push(LogCommand::Append(proposal.clone()));
-        }
-        cx.core.history.append(proposal, to_disk);
-        if mutant!(AckBeforeFsync) && self.is_broadcasting() {
-            self.ack(&cx.core.history, cx.effects);
-        }
-        if mutant!(ReplyBeforeCommit) && self.is_broadcasting() && !self.observer {
-            self.committed = cx.core.history.last();
-            self.apply(cx);
-        }
-        Ok(())
-    }
-
-    fn commit(&mut self, cx: &mut Context<'_>, zxid: Zxid) -> Result<(), Leave> {
-        if !self.is_broadcasting() {
-            let synced = matches!(self.state, State::AwaitingOwnDisk | State::AwaitingUpToDate);
-            if synced && mutant!(Zk4394) {
-                return Err(Leave::Halt(format!("no proposal for the commit of {zxid}")));
-            }
-            if synced && mutant!(Zk3023) {
-                return Ok(());
-            }
-            if zxid > cx.core.history.last() {
-                return Err(Leave::Look(
-                    LeaveCause::Protocol,
-                    format!(
-                        "{} committed {zxid} before it was proposed",
-                        self.leader_name()
-                    ),
-                ));
-            }
-            self.committed = self.committed.max(zxid);
-            self.note_committed(zxid);
-            if self.is_established && cx.core.history.bytes() > cx.core.history.keep_bytes {
-                self.apply(cx);
-            }
-            return Ok(());
-        }
-        if mutant!(ReplyBeforeCommit) && zxid <= cx.core.history.applied() {
-            return Ok(());
-        }
-        if cx.core.history.next_unapplied() != Some(zxid) {
-            let next = cx.core.history.next_unapplied();
-            return Err(Leave::Halt(format!(
-                "commit of {zxid} where {next:?} is next"
-            )));
-        }
-        self.committed = zxid;
-        self.apply(cx);
-        self.note_commit(cx, zxid);
-        Ok(())
-    }
-
-    /// Leaders also send commits for a history that a quorum does not have yet, but never with
-    /// their own epoch.
-    fn note_committed(&mut self, zxid: Zxid) {
-        self.is_established |= zxid > self.epoch.start();
-    }
-
-    /// Applies everything committed so far.
-    fn apply(&self, cx: &mut Context<'_>) {
-        let history = &mut cx.core.history;
-        while history
-            .next_unapplied()
-            .is_some_and(|zxid| zxid <= self.committed)
-            && let Some(proposal) = history.apply_next()
-        {
-            cx.effects.push(Notice::Commit(proposal));
-        }
-    }
-
-    fn commit_reconfig(
-        &mut self,
-        cx: &mut Context<'_>,
-        zxid: Zxid,
-        leader: ServerId,
-    ) -> Result<(), Leave> {
-        let next = cx.core.history.after(Zxid(zxid.0 - 1)).next();
-        let config = next
-            .filter(|it| it.zxid == zxid)
-            .map_or(Ok(None), super::reconfig);
-        self.commit(cx, zxid)?;
-        let config = config.map_err(Leave::protocol)?;
-        if !cx.core.reconfig_enabled {
-            return Ok(());
-        }
-        if let Some(config) = config {
-            cx.core.activate_config(config.into(), cx.effects);
-        }
-        self.check_role(cx.core)?;
-        if leader != self.leader {
-            return Err(Leave::Look(
-                LeaveCause::NewRole,
-                format!("the new configuration makes {leader} the leader"),
-            ));
-        }
-        Ok(())
     }
 
     /// Leaves the leader if this server changes between follower and observer: a connection cannot

@@ -45,10 +45,11 @@ impl Learner {
             return Ok(());
         }
         self.ask(cx);
+        let has_seat = self.has_seat(cx);
         let votes_from = cx.core.loss.votes_from;
         let has_quorum = matches!(self.question, Question::Answered(at) if at >= votes_from);
         if self.feature_level.is_extended() || matches!(self.question, Question::Answered(_)) {
-            cx.core.loss.is_restored |= cx.core.history.is_durable_to(self.needed);
+            cx.core.loss.is_restored |= has_seat && cx.core.history.is_durable_to(self.needed);
             cx.core
                 .restore_by_leader(cx.now, (self.leader, has_quorum), cx.effects);
         }

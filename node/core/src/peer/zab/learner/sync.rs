@@ -71,11 +71,12 @@ impl Learner {
                 other => later.push(other),
             }
         }
+        let is_lost = self.keep_missing_commits(cx, end)?;
         let link = self.link;
         let own = &cx.core.history;
         // Apache's snapshots are fuzzy: a parent may count a child that is missing.
         let is_fuzzy = !self.feature_level.is_extended();
-        let is_comparable = !is_fuzzy && own.last() != Zxid::ZERO;
+        let is_comparable = !is_fuzzy && !is_lost && own.last() != Zxid::ZERO;
         let compare_after = is_comparable.then(|| own.after(own.applied()).cloned().collect());
         cx.effects.push(Effect::InstallSnapshot {
             link,
@@ -98,6 +99,38 @@ impl Learner {
         later
             .into_iter()
             .try_for_each(|packet| self.packet(cx, link, packet))
+    }
+
+    /// Keeps this server's files if a snapshot that ends at `end` lacks one of its commits. Returns
+    /// true if so. A standby exists for that data, so it does not even follow.
+    fn keep_missing_commits(&self, cx: &mut Context<'_>, end: Zxid) -> Result<bool, Leave> {
+        let Some(committed) = self.missing_commit(cx.core, end) else {
+            return Ok(false);
+        };
+        if cx.core.is_standby() {
+            let place = committed.to_string();
+            return Err(cx
+                .core
+                .refuse_source(cx.now, self.leader, &place, cx.effects));
+        }
+        cx.core.keep_history(committed, cx.effects);
+        Ok(true)
+    }
+
+    /// Connects again, for a snapshot.
+    fn ask_for_all(&mut self, cx: &mut Context<'_>) {
+        self.ask_all = true;
+        self.reconnect(cx);
+    }
+
+    /// The leader takes this server's history for a prefix of its own, which ends at `end`.
+    pub(super) fn diff(&mut self, cx: &mut Context<'_>, end: Zxid) {
+        let last = cx.core.history.last();
+        if !self.ask_all && self.missing_commit(cx.core, last).is_some() {
+            return self.ask_for_all(cx);
+        }
+        self.note_committed(end);
+        self.begin_history(&cx.core.history);
     }
 
     /// Continues after the log was truncated.
@@ -151,7 +184,12 @@ impl Learner {
                 ),
             ));
         }
+        if cx.core.doubts(cx.now, self.leader, epoch) {
+            let why = format!("{} has the older epoch {epoch}", self.leader_name());
+            return Err(Leave::Look(LeaveCause::LaterEpoch, why));
+        }
         (self.epoch, self.is_established) = (epoch, false);
+        self.identity = Default::default();
         let promised = epoch > cx.core.epochs.accepted;
         if promised {
             cx.core.epochs.accepted = epoch;
@@ -207,9 +245,9 @@ impl Learner {
         // If this server has another transaction there, or cannot tell, what remains may belong to
         // another history. Nothing may be deleted before the leader's copy is on disk, so ask for a
         // snapshot.
-        if cx.core.is_standby() || txn.is_some() && txn != cx.core.history.txn_at(to) {
-            self.ask_all = true;
-            self.reconnect(cx);
+        let differs = txn.is_some() && txn != cx.core.history.txn_at(to);
+        if cx.core.is_standby() || differs || self.missing_commit(cx.core, to).is_some() {
+            self.ask_for_all(cx);
             return Ok(());
         }
         // Truncate even without a log if the tree is ahead: a snapshot from an earlier leader may
@@ -318,7 +356,12 @@ impl Learner {
                     .forget_between(applied, cx.core.history.applied());
             }
         }
+        cx.core.history.confirm();
         self.send(Packet::Ack(cx.core.epochs.current.start()), cx.effects);
+        self.adopt_identity(cx);
+        if cx.core.loss.is_copy && cx.core.is_whole() {
+            cx.core.mark_whole(cx.effects);
+        }
         cx.core.elections.vote.peer_epoch = cx.core.epochs.current;
         if let Some(config) = self.config.take() {
             cx.core.activate_config(config.into(), cx.effects);

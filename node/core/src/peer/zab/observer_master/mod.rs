@@ -23,6 +23,7 @@ use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, Effects, Forward, LinkId};
 use crate::proto::data::SessionTimeout;
 use crate::proto::feature_level::FeatureLevel;
+use crate::proto::identity::IdentityMessage;
 use crate::proto::quorum::{Packet, Proposal};
 use crate::zxid::{ServerId, Time, Zxid};
 use requests::{Requests, Turns};
@@ -151,6 +152,13 @@ impl ObserverMaster {
                 leader,
             }),
             Packet::Ping { .. } => self.ping(cx),
+            Packet::Identity(IdentityMessage::Record(_)) => {
+                for (link, Observer { learner, .. }) in &self.observers {
+                    if learner.forwarding() && learner.feature_level.has_identities() {
+                        cx.effects.send(*link, packet.clone());
+                    }
+                }
+            }
             Packet::Handover(_) => {
                 let ours = self
                     .observers

@@ -1,0 +1,60 @@
+//! Losses that a run causes on purpose.
+
+use node_core::zxid::{Epoch, ServerId, Zxid};
+
+use super::Checkers;
+use crate::disk::Tree;
+use crate::model::Model;
+
+impl Checkers {
+    /// Records a promotion at `at`. Only the transactions up to `last` stay committed.
+    pub(crate) fn promote(&mut self, at: Zxid, last: Zxid) {
+        self.promoted_at = Some(at);
+        self.keep_only(last);
+    }
+
+    /// Records that all voters are back at `last` in `epoch`. Later zxids will be used again.
+    pub(crate) fn go_back(&mut self, last: Zxid, epoch: Epoch) {
+        self.vanished
+            .extend(self.zxids.iter().filter(|it| **it > last));
+        self.keep_only(last);
+        self.logged.retain(|zxid, _| *zxid <= last);
+        self.before.retain(|zxid, _| *zxid <= last);
+        self.leaders.retain(|it, _| *it <= epoch);
+        self.promised.retain(|(_, it)| *it <= epoch);
+        self.quorums.clear();
+        self.lost.clear();
+    }
+
+    fn keep_only(&mut self, last: Zxid) {
+        let kept = std::mem::take(&mut self.zxids);
+        (self.replica, self.model) = (Tree::new().replica, Model::default());
+        self.committed.clear();
+        self.last_cxid.clear();
+        self.begun.clear();
+        for zxid in kept.into_iter().take_while(|zxid| *zxid <= last) {
+            self.commit(ServerId(0), &self.logged[&zxid].clone());
+        }
+    }
+
+    /// True if a promotion has left this zxid behind.
+    pub(crate) fn is_lost(&self, zxid: Zxid) -> bool {
+        self.promoted_at.is_some_and(|at| at < zxid) && self.at(zxid).is_none()
+    }
+
+    /// Checks that files are set aside only for a loss, and without an alarm if that was accepted.
+    pub(crate) fn keeps_history(&self, id: ServerId, committed: Zxid, is_accepted: bool) {
+        match is_accepted {
+            true => assert!(self.is_lost(committed), "{id} abandons {committed}"),
+            false => assert!(
+                self.vanished.contains(&committed),
+                "{id} raises a false alarm for {committed}"
+            ),
+        }
+    }
+
+    /// Records that a copy leads, so that no session goes on.
+    pub(crate) fn evicts_all(&mut self) {
+        self.evicted.extend(&self.model.sessions);
+    }
+}

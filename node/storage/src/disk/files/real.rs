@@ -1,0 +1,283 @@
+//! The file operations on this machine's disks.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File, OpenOptions, TryLockError};
+use std::io::{self, Write};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use parking_lot::Mutex;
+use rustix::fs::{
+    AtFlags, CWD, FallocateFlags, Timespec, Timestamps, UTIME_NOW, fallocate, utimensat,
+};
+use rustix::io::Errno;
+
+use super::{DiskFile, FileSystem, Lock, Open, parent};
+use crate::StorageError;
+use crate::disk::watchdog;
+
+/// The files of this machine.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RealFiles;
+
+impl DiskFile for File {
+    fn read_at(&self, out: &mut [u8], offset: u64) -> io::Result<usize> {
+        FileExt::read_at(self, out, offset)
+    }
+
+    fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.write_all_at(bytes, offset)
+    }
+
+    fn length(&self) -> io::Result<u64> {
+        self.metadata().map(|data| data.len())
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        Self::set_len(self, len)
+    }
+
+    fn reserve(&self, from: u64, to: u64) -> io::Result<()> {
+        // macOS would reserve the whole length once more.
+        if cfg!(not(target_os = "linux")) {
+            return Self::set_len(self, to);
+        }
+        match fallocate(self, FallocateFlags::empty(), from, to - from) {
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => Self::set_len(self, to),
+            other => other.map_err(Into::into),
+        }
+    }
+
+    /// On macOS, both flushes of the standard library use `F_FULLFSYNC`, which also empties the
+    /// drive's cache.
+    fn sync_data(&self) -> io::Result<()> {
+        Self::sync_data(self).inspect(|()| watchdog::beat())
+    }
+
+    fn sync_all(&self) -> io::Result<()> {
+        Self::sync_all(self).inspect(|()| watchdog::beat())
+    }
+}
+
+impl FileSystem for RealFiles {
+    fn open_read(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
+        Ok(Box::new(File::open(path)?))
+    }
+
+    fn open_write(&self, path: &Path, how: Open) -> io::Result<Box<dyn DiskFile>> {
+        let mut options = OpenOptions::new();
+        options.write(true);
+        match how {
+            Open::New => options.create_new(true),
+            Open::Empty => options.create(true).truncate(true),
+            Open::Existing => &mut options,
+        };
+        match options.open(path) {
+            Err(error) if is_denied(&error) && path.is_file() => {
+                take_ownership(path)?;
+                Ok(Box::new(options.open(path)?))
+            }
+            file => Ok(Box::new(file?)),
+        }
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::rename(from, to)
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        fs::remove_file(path)
+    }
+
+    fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
+        let names = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.file_name()));
+        // A name that is not UTF-8 is not one of our files.
+        names
+            .filter_map(|name| name.map(|name| name.into_string().ok()).transpose())
+            .collect()
+    }
+
+    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        match DiskFile::sync_all(&File::open(dir)?) {
+            Err(error) if is_unsupported(&error) => {
+                static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+                if WARNED.lock().insert(dir.to_owned()) {
+                    tracing::warn!(dir = %dir.display(), %error, "this file system cannot flush a directory: going on without that. A power failure may lose new files, with acknowledged writes; use a local disk for data that matters");
+                }
+                Ok(())
+            }
+            flushed => flushed,
+        }
+    }
+
+    fn is_dir(&self, path: &Path) -> bool {
+        path.is_dir()
+    }
+
+    fn create_dir_all(&self, path: &Path) -> io::Result<()> {
+        fs::create_dir_all(path)
+    }
+
+    fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
+        let stat = rustix::fs::statvfs(dir)?;
+        Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
+    }
+
+    fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
+        path.canonicalize()
+    }
+
+    /// No tool can set the time of creation. NFS has none, but its inode numbers last.
+    fn birth(&self, path: &Path) -> io::Result<u64> {
+        let data = fs::metadata(path)?;
+        let created = data
+            .created()
+            .ok()
+            .and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+        let created = created.filter(|since| !since.is_zero());
+        Ok(created.map_or(data.ino(), |since| since.as_nanos() as u64))
+    }
+
+    fn touch(&self, path: &Path) -> io::Result<()> {
+        let now = Timespec {
+            tv_sec: 0,
+            tv_nsec: UTIME_NOW,
+        };
+        let times = Timestamps {
+            last_access: now,
+            last_modification: now,
+        };
+        Ok(utimensat(CWD, path, &times, AtFlags::empty())?)
+    }
+
+    fn lock(&self, path: &Path) -> Result<Lock, StorageError> {
+        let dir = parent(path);
+        let hold = |file: io::Result<File>| {
+            let file = file.map_err(StorageError::io("lock", path))?;
+            match file.try_lock() {
+                Ok(()) => Ok(file),
+                Err(TryLockError::Error(error)) if is_unsupported(&error) => {
+                    // Some file systems lock files, but no directories.
+                    if !file.metadata().is_ok_and(|it| it.is_dir()) {
+                        tracing::warn!(dir = %dir.display(), %error, "this file system has no locks: going on without one. See to it that no second server uses this directory, because that would damage the data");
+                    }
+                    Ok(file)
+                }
+                Err(TryLockError::WouldBlock) => Err(StorageError::Locked {
+                    dir: dir.to_owned(),
+                    lock: path.to_owned(),
+                    // Without the holder's process id, the message is only less helpful.
+                    holder: fs::read_to_string(path).unwrap_or_default(),
+                }),
+                Err(TryLockError::Error(e)) => Err(StorageError::io("lock", path)(e)),
+            }
+        };
+        // NFS locks only files that are open for writing. The directory's own lock is for users who
+        // may not write there.
+        let opened = OpenOptions::new()
+            .create(true)
+            .write(true)
+            .truncate(false)
+            .open(path);
+        if opened.as_ref().is_err_and(is_denied) {
+            let places = [path, dir].into_iter().filter(|place| place.exists());
+            return places
+                .map(|place| hold(File::open(place)))
+                .collect::<Result<_, _>>()
+                .map(Lock);
+        }
+        let mut file = hold(Ok(opened.map_err(StorageError::io("create", path))?))?;
+        let of_dir = match hold(File::open(dir)) {
+            Err(error @ StorageError::Locked { .. }) => return Err(error),
+            // Where directories cannot be locked, no other server relies on that.
+            held => held.ok(),
+        };
+        let written = file
+            .set_len(0)
+            .and_then(|()| writeln!(file, "{}", std::process::id()))
+            .map_err(StorageError::io("write", path));
+        match written {
+            // The process id only makes a message more helpful, so a server can start on a full
+            // disk without it.
+            Err(error) if !error.is_full() => Err(error),
+            _ => Ok(Lock(of_dir.into_iter().chain([file]).collect())),
+        }
+    }
+}
+
+/// True if the file system lacks the call, as opposed to a call that has failed. The shared folders
+/// of virtual machines answer a directory's flush with EINVAL, and NFS without its lock service
+/// answers a lock with ENOLCK.
+fn is_unsupported(error: &io::Error) -> bool {
+    let lacks = [
+        Errno::INVAL,
+        Errno::NOLCK,
+        Errno::NOSYS,
+        Errno::NOTSUP,
+        Errno::OPNOTSUPP,
+    ];
+    Errno::from_io_error(error).is_some_and(|errno| lacks.contains(&errno))
+}
+
+fn is_denied(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem
+    )
+}
+
+/// Replaces a file that this user may only read by a copy, durably. One start as root leaves such
+/// files.
+fn take_ownership(path: &Path) -> io::Result<()> {
+    // Apache would take `log.1.tmp` for a log file.
+    let name = path.file_name().unwrap_or_default().display();
+    let tmp = path.with_file_name(format!(".copy-of.{name}"));
+    let mut old = File::open(path)?;
+    let mode = old.metadata()?.mode() & 0o666 | 0o600;
+    let mut copy = OpenOptions::new()
+        .create(true)
+        .write(true)
+        .truncate(true)
+        .mode(mode)
+        .open(&tmp)?;
+    if let Err(error) = io::copy(&mut old, &mut copy).and_then(|_| DiskFile::sync_all(&copy)) {
+        fs::remove_file(&tmp)?;
+        return Err(error);
+    }
+    fs::rename(&tmp, path)?;
+    tracing::warn!(file = %path.display(), "this user may not write to the file: replaced it by a copy");
+    RealFiles.sync_dir(parent(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_directory_that_cannot_be_flushed_is_no_error() {
+        let refusal = File::open("/proc").unwrap().sync_all().unwrap_err();
+        assert!(is_unsupported(&refusal), "{refusal}");
+        RealFiles.sync_dir(Path::new("/proc")).unwrap();
+    }
+
+    #[test]
+    fn a_lock_ends_though_a_child_still_shares_its_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("lock");
+        let lock = RealFiles.lock(&path).unwrap();
+        let _shared = Vec::from_iter(lock.0.iter().map(|it| it.try_clone().unwrap()));
+        assert!(RealFiles.lock(&path).is_err());
+        drop(lock);
+        RealFiles.lock(&path).unwrap();
+    }
+
+    #[test]
+    fn a_call_that_has_failed_does_not_pass_for_one_that_is_lacking() {
+        for errno in [Errno::IO, Errno::NOSPC, Errno::ROFS, Errno::STALE] {
+            assert!(!is_unsupported(&errno.into()), "{errno}");
+        }
+        assert!(is_unsupported(&Errno::NOLCK.into()));
+    }
+}

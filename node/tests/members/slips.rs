@@ -1,0 +1,85 @@
+//! An administrator's slips with disks, on whole servers. The simulator mixes them with all faults.
+
+use std::path::PathBuf;
+
+use node::storage::simulated::SimDisk;
+use zoo::answers::Srvr;
+
+use crate::ensemble::{Ensemble, wait};
+
+/// Three servers with a node `/a`, and their ensemble's id.
+fn with_identity() -> (Ensemble, u64) {
+    let ensemble = Ensemble::start(3);
+    assert_eq!(ensemble.client(1).create("/a").unwrap(), 0);
+    let id_of = |id| Srvr(&ensemble.ask(id, "srvr")).ensemble();
+    wait("the id is settled", || {
+        (1..=3).all(|id| id_of(id).is_some())
+    });
+    let id = id_of(1).unwrap();
+    (ensemble, id)
+}
+
+fn file(disk: &SimDisk, name: &str) -> PathBuf {
+    let mut paths = disk.paths().into_iter();
+    paths.find(|path| path.ends_with(name)).unwrap()
+}
+
+#[test]
+fn a_member_runs_alone_only_after_the_step_that_its_error_names() {
+    let (mut ensemble, _) = with_identity();
+    (1..=3).for_each(|id| ensemble.stop(id));
+    ensemble.list(1, &[], "0");
+    let note = file(ensemble.disk(1), "zookeeper-node.identity");
+    let error = ensemble.refusal(1);
+    assert!(
+        error.ends_with(&format!("rm {}", note.display())),
+        "{error}"
+    );
+    ensemble.disk(1).lose(&note);
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
+    assert!(ensemble.client(1).exists("/a").unwrap());
+}
+
+#[test]
+fn a_server_does_not_start_on_the_disk_of_another_ensemble_than_its_own() {
+    let (mut ensemble, id) = with_identity();
+    ensemble.stop(1);
+    ensemble.configure(1, &format!("history.ensemble={:#x}\n", id ^ 2));
+    let before = ensemble.disk(1).paths();
+    let error = ensemble.refusal(1);
+    assert!(error.contains(&format!("ensemble {id:#x}")), "{error}");
+    assert_eq!(ensemble.disk(1).paths(), before);
+}
+
+#[test]
+fn copies_of_all_voters_keep_the_data_and_end_the_sessions() {
+    let (mut ensemble, _) = with_identity();
+    let session = ensemble.client_for(1, 40_000).session;
+    for id in 1..=3 {
+        ensemble.stop(id);
+        let disk = ensemble.disk(id);
+        disk.set_birth(&file(disk, "zookeeper-node.marks"), 1);
+    }
+    (1..=3).for_each(|id| ensemble.run(id));
+    (1..=3).for_each(|id| ensemble.wait_until_serving(id));
+    assert!(ensemble.client(2).exists("/a").unwrap());
+    let sessions = || ensemble.count(1, "global_sessions");
+    wait("only the new session is left", || sessions() <= 1);
+    let resumed = ensemble.client_of(1, session.clone()).unwrap();
+    assert_ne!(resumed.session.id, session.id);
+}
+
+#[test]
+fn a_voter_says_how_far_its_history_should_reach() {
+    let (mut ensemble, _) = with_identity();
+    for id in 1..=3 {
+        ensemble.stop(id);
+        ensemble.configure(id, "history.atLeast=0x900000001\n");
+    }
+    (1..=3).for_each(|id| ensemble.run(id));
+    wait("it is there", || !ensemble.ask(1, "srvr").is_empty());
+    let line = format!("zookeeper_node_short_of_zxid {}", 0x9_0000_0001_u64);
+    wait("it says so", || ensemble.metrics(1).contains(&line));
+    assert_eq!(ensemble.leader(), None);
+}

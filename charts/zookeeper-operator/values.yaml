@@ -31,8 +31,11 @@ replicaCount: 2
 watchNamespaces: []
 ## Domain of the cluster's host names. Detected by the operator if empty.
 clusterDomain: ""
-## Address on which the HTTP port listens. Use `[::]` if pods only have IPv6.
-listenAddress: 0.0.0.0
+## Address on which the HTTP port listens. `[::]` stands for IPv4 and IPv6.
+listenAddress: "[::]"
+page:
+  ## Show the operator's page to every pod, not only to `kubectl port-forward`. It has the status of all ensembles.
+  public: false
 ## Maximum number of ensembles to work on at a time.
 concurrency: 16
 ## How many ensembles may be updated to a new release of the chart at a time. The others wait until all servers of these are back.
@@ -155,6 +158,8 @@ monitoring:
     alertLabels: {}
     ## URL of the folder `docs/runbooks`, in your copy of this repository. Each alert links to `NAME.md` there.
     runbookUrl: docs/runbooks
+    ## Set this if Prometheus overwrites the label `namespace` with that of the target, as OpenShift's does. The rules then take an ensemble's namespace from `exported_namespace`.
+    exportedNamespace: false
     ## Also notify of each planned leader change, with the severity `info`.
     plannedLeaderChanges: false
     ## Settings for single alerts, by name: `enabled`, `severity`, `for` and `threshold`. Example: `ZooKeeperSlowFlush: {threshold: 0.1, for: 5m}`.

@@ -105,24 +105,27 @@ impl Watched {
         !self.last_read.lock().is_in_use
     }
 
-    /// Takes up the files if their content has changed. Blocks while it reads them. Their times
-    /// would tell less: Kubernetes swaps a link to their folder.
-    pub(crate) fn reload(&self) {
+    /// Takes up the files if their content has changed, or was refused: a certificate may have
+    /// begun since. Blocks while it reads them. Their times would tell less: Kubernetes swaps a
+    /// link to their folder. Other servers call this one by `own_host`.
+    pub(crate) fn reload(&self, own_host: Option<&str>) {
         let contents = Contents::read(&self.stores);
-        if contents == self.last_read.lock().contents {
+        let is_known = contents == self.last_read.lock().contents;
+        if is_known && !self.is_outdated() {
             return;
         }
         let endpoint = contents
             .as_ref()
             .map_err(Problem::clone)
             .and_then(|it| it.endpoint(&self.stores))
-            .and_then(|it| self.unless_worse(it));
+            .and_then(|it| self.unless_worse(it, own_host));
         let (keys, is_in_use) = (self.stores.family, endpoint.is_ok());
         match endpoint {
             Ok(endpoint) => {
                 tracing::info!(keys, subject = ?endpoint.own.subject, trusted = endpoint.trusted.len(), "new certificates are in use");
                 *self.current.lock() = Arc::new(endpoint);
             }
+            Err(_) if is_known => {}
             Err(problem) => tracing::warn!(
                 keys,
                 "{problem}; the old certificates stay in use until that is corrected"
@@ -134,14 +137,24 @@ impl Watched {
         };
     }
 
-    /// Keeps a valid certificate from being replaced by an expired one. Between servers, that would
-    /// only show at the next election.
-    fn unless_worse(&self, new: Endpoint) -> Result<Endpoint, Problem> {
-        if new.own.has_expired() && !self.current().own.has_expired() {
-            let path = &self.stores.key_store.path;
-            return Err(problem(path, &"its certificate has expired"));
-        }
-        Ok(new)
+    /// Keeps a certificate that works from being replaced by one that does not. Between servers,
+    /// that would only show at the next election.
+    fn unless_worse(&self, new: Endpoint, own_host: Option<&str>) -> Result<Endpoint, Problem> {
+        let old = self.current();
+        let why = match own_host {
+            _ if old.has_expired() => return Ok(new),
+            _ if new.has_expired() => "its certificate, or a CA in its chain, has expired".into(),
+            _ if new.is_early() => "its certificate is not valid yet".into(),
+            Some(host) if old.names(host) && !new.names(host) => {
+                format!("its certificate does not name {host}, which the other servers call")
+            }
+            Some(_) if old.trusts_itself() && !new.trusts_itself() => {
+                "the trust store does not accept its certificate, so the other servers would not"
+                    .into()
+            }
+            Some(_) | None => return Ok(new),
+        };
+        Err(problem(&self.stores.key_store.path, &why))
     }
 }
 

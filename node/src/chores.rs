@@ -27,8 +27,10 @@ pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
     });
     if shared.certificates.all().next().is_some() {
         repeat(shared, limits::READ_STORES_EVERY, |shared| {
-            let stores = shared.certificates.all();
-            stores.for_each(|(_, watched)| watched.reload());
+            let own_host = shared.status.lock().own_host();
+            for (port, watched) in shared.certificates.all() {
+                watched.reload(own_host.as_deref().filter(|_| port == "quorum"));
+            }
         });
     }
     if shared.config.sessions.memory.is_none() {

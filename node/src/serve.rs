@@ -13,6 +13,7 @@ use node_core::member::prep::PrepSettings;
 use node_core::member::session::SessionIds;
 use node_core::member::{Member, MemberSettings, config_in};
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
+use node_core::proto::identity::SessionKey;
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
@@ -490,10 +491,16 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
         .duration_since(UNIX_EPOCH)
         .map_or(0, |since| since.as_millis());
     let secret = config.access.session_secret;
-    let ids = SessionIds::new(peer.my_id, i64::try_from(now_ms).unwrap_or(0), secret);
+    let ids = SessionIds::new(peer.my_id, i64::try_from(now_ms).unwrap_or(0), secret)
+        .like_apache(config.access.apache_passwords);
     let applied = found.last_zxid;
     let mut options = quorum.map(|it| it.options).unwrap_or_default();
     options.entropy = RandomState::new().hash_one(now_ms).cast_signed();
+    if secret.is_none() && !config.access.apache_passwords {
+        let mut key = [0; 16];
+        getrandom::fill(&mut key).expect("the system has random bytes");
+        options.session_key = SessionKey(u128::from_ne_bytes(key));
+    }
     let mut peer = Peer::with_options(peer, options, found, Time(0));
     peer.recall_config_version(recalled);
     peer.keep_recent(config.storage.commit_log_count as usize);
@@ -587,8 +594,10 @@ mod tests {
             (config("old", "0"), Some(&moving), "later"),
             (config("old", "3"), None, "later"),
         ] {
-            let mut peer = Recovered::default();
-            peer.last_seen_config = Some(moving.clone());
+            let mut peer = Recovered {
+                last_seen_config: Some(moving.clone()),
+                ..Recovered::default()
+            };
             find_addresses(&mut peer, &listed, proposed);
             assert_eq!(peer.last_seen_config, Some(config(host, "7")), "{listed}");
         }

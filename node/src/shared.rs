@@ -171,6 +171,12 @@ impl Shared {
         limits::answer_bytes(self.memory.limit(), self.config.sessions.frame_max_bytes)
     }
 
+    /// The secret from which the passwords of sessions are derived.
+    pub(crate) fn session_secret(&self) -> Option<node_core::member::session::Secret> {
+        let drawn = self.status.lock().session_secret;
+        drawn.or(self.config.access.session_secret)
+    }
+
     /// The most bytes and operations of a request. `None` stands for any operation.
     pub(crate) fn request_max(&self, op: Option<OpCode>) -> (usize, usize) {
         let bytes = self.config.sessions.frame_max_bytes;

@@ -57,6 +57,8 @@ pub struct Status {
     pub is_copy: bool,
     /// `history.atLeast`, if its history ends before that.
     pub short_of: Option<Zxid>,
+    /// The secret of its sessions.
+    pub session_secret: Option<node_core::member::session::Secret>,
     /// The id of its ensemble, once that is settled.
     pub ensemble: Option<i64>,
     /// The number of its folders with committed writes that a leader has lacked.
@@ -178,6 +180,7 @@ impl Default for Status {
             cannot_vote: false,
             is_copy: false,
             short_of: None,
+            session_secret: None,
             ensemble: None,
             diverged_histories: 0,
             epoch: Epoch(0),
@@ -208,6 +211,12 @@ impl Default for Status {
 }
 
 impl Status {
+    /// The host in this server's line of the membership.
+    pub(crate) fn own_host(&self) -> Option<String> {
+        let own = self.configs.iter().find_map(|it| it.member(self.my_id))?;
+        Some(own.addresses.first()?.host.clone())
+    }
+
     /// True if it leads an ensemble, and serves.
     #[must_use]
     pub fn leads(&self) -> bool {

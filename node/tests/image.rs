@@ -147,7 +147,7 @@ fn confluents_variables_make_a_file() {
         admin.enableServer=false
         autopurge.purgeInterval=0
         electionPortBindRetry=0
-        quorum.allowFrom=0.0.0.0/0,::/0
+        ruok.holdMs=20000
     "#]]
     .assert_eq(&beside(&setup, &written(&setup)));
 }
@@ -314,7 +314,7 @@ fn a_mounted_file_turns_off_no_protection() {
         admin.enableServer=true
         autopurge.purgeInterval=0
         electionPortBindRetry=0
-        quorum.allowFrom=0.0.0.0/0,::/0
+        ruok.holdMs=20000
         secureClientPort=3181
         ssl.keyStore.location=/keys
         ssl.quorum.clientAuth=none

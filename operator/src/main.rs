@@ -127,9 +127,13 @@ struct RunCall {
         long,
         value_name = "ADDRESS",
         env = "HTTP_ADDRESS",
-        default_value = "0.0.0.0:8080"
+        default_value = "[::]:8080"
     )]
     http_address: SocketAddr,
+    /// Show the page to every caller, not only to a port-forward. It has the status of all
+    /// ensembles.
+    #[arg(long, env = "PUBLIC_PAGE")]
+    public_page: bool,
     /// Name of the lease that the active operator holds.
     #[arg(
         long,
@@ -267,6 +271,7 @@ fn run_kubernetes(call: RunCall) -> ExitCode {
             any_pod_overrides: call.any_pod_overrides,
         },
         http_address: call.http_address,
+        public_page: call.public_page,
         lease_name: call.lease_name,
         lease_namespace: call.lease_namespace,
         identity: call.identity.unwrap_or_else(own_name),

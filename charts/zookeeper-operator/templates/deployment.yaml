@@ -48,6 +48,9 @@ spec:
             - {{ printf "--cluster-domain=%s" . | quote }}
             {{- end }}
             - {{ printf "--http-address=%s:8080" .Values.listenAddress | quote }}
+            {{- if dig "page" "public" false .Values.AsMap }}
+            - --public-page
+            {{- end }}
             - {{ printf "--lease-name=%s" $name | quote }}
             - {{ printf "--concurrency=%d" (int .Values.concurrency) | quote }}
             - {{ printf "--updates-at-once=%d" (int (.Values.updatesAtOnce | default 1)) | quote }}

@@ -32,6 +32,17 @@
     {{- end }}
   {{- end }}
 {{- end }}
+{{- if .exportedNamespace }}
+  {{- /* A recording rule copies each of the operator's metrics with the right label, and all other rules read the copies. */}}
+  {{- $text := toYaml $groups }}
+  {{- $copies := list }}
+  {{- range regexFindAll "zookeeper_operator_[a-z_]+" $text -1 | uniq | sortAlpha }}
+    {{- $expr := printf `label_replace(%s, "namespace", "$1", "exported_namespace", "(.+)")` . }}
+    {{- $copies = append $copies (dict "record" (printf "exported:%s" .) "expr" (printf "max without (exported_namespace) (%s)" $expr)) }}
+  {{- end }}
+  {{- $groups = $text | replace "zookeeper_operator_" "exported:zookeeper_operator_" | fromYamlArray }}
+  {{- $groups = prepend $groups (dict "name" "zookeeper-namespaces" "interval" "10s" "rules" $copies) }}
+{{- end }}
 {{- with $unknown }}
   {{- fail (printf "monitoring.prometheusRule.alerts: there is no alert %s" (keys . | sortAlpha | join ", ")) }}
 {{- end }}

@@ -541,3 +541,23 @@ tests:
               summary: ZooKeeper ensemble shop/demo is running out of memory
               description: Its data is close to what a member can hold, or reaches that within an hour. Then writes that add data are refused.
               runbook_url: docs/runbooks/ZooKeeperMemoryFillingUp.md
+
+  - name: the operator reports two ensembles, and only one has a target
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_leader{namespace="shop",ensemble="demo"}', values: '1x70'}
+      - {series: 'zookeeper_operator_ensemble_leader{namespace="shop",ensemble="seen"}', values: '1x70'}
+      - {series: 'up{namespace="shop",ensemble="seen",member="1"}', values: '1x70'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 70m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleNotScraped"}', value: 11}]
+    alert_rule_test:
+      - eval_time: 61m
+        alertname: ZooKeeperEnsembleNotScraped
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
+            exp_annotations:
+              summary: Prometheus scrapes no member of ZooKeeper ensemble shop/demo
+              description: The operator sees a leader, but no metrics of a member arrive. So no alert on its disks, memory or certificates can fire.
+              runbook_url: docs/runbooks/ZooKeeperEnsembleNotScraped.md

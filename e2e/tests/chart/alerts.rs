@@ -203,3 +203,36 @@ fn a_value_that_has_no_effect_is_refused() {
         assert!(with(field).is_err(), "{field}");
     }
 }
+
+/// OpenShift's Prometheus gives the operator's series the operator's namespace.
+#[test]
+fn a_suspended_namesake_hides_no_lost_leader_where_namespaces_are_overwritten() -> Result<()> {
+    let objects = render("monitoring: {prometheusRule: {enabled: true, exportedNamespace: true}}")?;
+    let series = |name: &str, namespace: &str, values: &str| {
+        let labels =
+            format!(r#"namespace="operator",exported_namespace="{namespace}",ensemble="demo""#);
+        json!({"series": format!("zookeeper_operator_ensemble_{name}{{{labels}}}"), "values": values})
+    };
+    let firing = r#"count by (namespace) (ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"})"#;
+    let test = json!({"rule_files": ["rules.json"], "evaluation_interval": "10s", "tests": [{
+        "interval": "1m",
+        "input_series": [
+            series("leader", "shop", "1 0x10"), series("epoch", "shop", "1x11"), series("suspended", "shop", "0x11"),
+            series("leader", "test", "0x11"), series("epoch", "test", "1x11"), series("suspended", "test", "1x11"),
+        ],
+        "promql_expr_test": [
+            {"expr": firing, "eval_time": "10m", "exp_samples": [{"labels": r#"{namespace="shop"}"#, "value": 1}]},
+        ],
+    }]});
+    let dir = tempfile::tempdir()?;
+    let rules = &the(&objects, "PrometheusRule")?["spec"];
+    fs::write(dir.path().join("rules.json"), rules.to_string())?;
+    fs::write(dir.path().join("test.json"), test.to_string())?;
+    let mut promtool = Command::new(tool("promtool")?);
+    output(
+        promtool
+            .current_dir(&dir)
+            .args(["test", "rules", "test.json"]),
+    )
+    .map(drop)
+}

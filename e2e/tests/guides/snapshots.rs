@@ -92,8 +92,9 @@ fn with_backup_and_lock(timeout: Duration) -> Result<(Terminal, Client)> {
     let mut terminal = without_kubernetes::with_files()?;
     terminal.open(PAGE)?;
     terminal.save("admin.serverPort", "admin.cfg")?;
-    terminal
-        .shell("cat admin.cfg >> zoo1.cfg; sed -i /sessionSecret/d zoo?.cfg; auth=root:secret")?;
+    terminal.shell("cat admin.cfg >> zoo1.cfg; sed -i /sessionSecret/d zoo?.cfg")?;
+    terminal.shell("echo apacheSessionPasswords=true | tee -a zoo?.cfg")?;
+    terminal.run("superDigest")?;
     without_kubernetes::start(&mut terminal)?;
     let address = terminal.address(2181);
     znodes::create(address, "/saved")?;

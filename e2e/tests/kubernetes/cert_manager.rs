@@ -34,8 +34,8 @@ fn cert_manager_issues_and_the_issuer_changes_and_nothing_is_lost() -> Result<()
     let (namespace, cluster) = (stage.namespace(), stage.operator.cluster);
     show(Command::new(script("build")).arg("cert-manager"))?;
     control("start")?;
-    let first = make_issuer(cluster, "Issuer", &namespace.name)?;
-    let second = make_issuer(cluster, "ClusterIssuer", SHARED)?;
+    let first = make_issuer(cluster, "Issuer", &namespace.name, "8760h")?;
+    let second = make_issuer(cluster, "ClusterIssuer", SHARED, "8760h")?;
 
     let ensemble = start_and_grow(&stage)?;
     ensure!(
@@ -74,6 +74,41 @@ fn cert_manager_issues_and_the_issuer_changes_and_nothing_is_lost() -> Result<()
     ensure!(reborn.is_empty(), "members {reborn:?} were restarted");
     let verdict = load.finish(&ensemble.addresses()?)?;
     ensure!(verdict.expired == 0, "{} sessions expired", verdict.expired);
+    remove_cert_manager(cluster)?;
+    stage.passed()
+}
+
+/// cert-manager renews the CA after four minutes, and leaves its certificates of 90 days alone.
+#[test]
+fn certificates_move_on_before_their_ca_ends() -> Result<()> {
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::ChangeAddOns])?;
+    let stage = Stage::set("a CA that ends during the test", "ca-ends")?;
+    let (namespace, cluster) = (stage.namespace(), stage.operator.cluster);
+    show(Command::new(script("build")).arg("cert-manager"))?;
+    control("start")?;
+    let first = make_issuer(cluster, "Issuer", &namespace.name, "6m")?;
+    let ends_at = Instant::now() + Duration::from_secs(365);
+    let ensemble = start_and_grow(&stage)?;
+    while Instant::now() < ends_at {
+        let seen = ensemble.see()?;
+        let end: jiff::Timestamp =
+            serde_json::from_value(tls(&seen)["certificatesExpireAt"].clone())?;
+        let left = end.duration_since(jiff::Timestamp::now());
+        ensure!(
+            (1..=365).contains(&left.as_secs()),
+            "{left:#} is left: {}",
+            seen.0
+        );
+        std::thread::sleep(Duration::from_secs(2));
+    }
+    ensure!(
+        clients_trust(namespace)? != first,
+        "clients have only the old CA"
+    );
+    ensemble.patch(&json!({"restartedAt": "after the CA's end"}))?;
+    let seen = ensemble.wait_at_rest(AT_REST)?;
+    ensure!(seen.count("follower") == 2, "{}", seen.0);
     remove_cert_manager(cluster)?;
     stage.passed()
 }
@@ -127,7 +162,7 @@ fn answer_late(
 
 /// Creates an issuer of this kind with the name `corporate` and a new CA. Returns the CA's
 /// certificate as a Secret holds it.
-fn make_issuer(cluster: &Cluster, kind: &str, namespace: &str) -> Result<Value> {
+fn make_issuer(cluster: &Cluster, kind: &str, namespace: &str, lifetime: &str) -> Result<Value> {
     let manifest = format!(
         "apiVersion: cert-manager.io/v1
 kind: Issuer
@@ -137,7 +172,7 @@ spec: {{selfSigned: {{}}}}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata: {{name: {CA_SECRET}}}
-spec: {{isCA: true, commonName: {kind}, duration: 8760h, secretName: {CA_SECRET}, issuerRef: {{name: self-signed}}}}
+spec: {{isCA: true, commonName: {kind}, duration: {lifetime}, privateKey: {{rotationPolicy: Always}}, secretName: {CA_SECRET}, issuerRef: {{name: self-signed}}}}
 ---
 apiVersion: cert-manager.io/v1
 kind: {kind}
@@ -168,6 +203,13 @@ fn remove_cert_manager(cluster: &Cluster) -> Result<()> {
     let all = cluster.kubectl(&["get", "crds", "--output=name"])?;
     let its = all.lines().filter(|it| it.ends_with(".cert-manager.io"));
     cluster.kubectl(&Vec::from_iter(std::iter::once("delete").chain(its)))?;
-    cluster.kubectl(&["--namespace", SHARED, "delete", "secret", CA_SECRET])?;
+    cluster.kubectl(&[
+        "--namespace",
+        SHARED,
+        "delete",
+        "secret",
+        CA_SECRET,
+        "--ignore-not-found",
+    ])?;
     Ok(())
 }

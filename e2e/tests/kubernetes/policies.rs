@@ -4,7 +4,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use e2e::kube::cluster::{Capability, Image};
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::fault::script;
@@ -40,6 +40,14 @@ def probe(target):
         return None
     return name
 print(*filter(None, ThreadPoolExecutor(16).map(probe, sys.argv[1:])))";
+/// Prints the HTTP status of each path.
+const FETCH: &str = "
+import http.client, sys
+def status(path):
+    connection = http.client.HTTPConnection(sys.argv[1])
+    connection.request('GET', path)
+    return connection.getresponse().status
+print(*map(status, sys.argv[2:]))";
 /// Time for a changed policy to reach the nodes.
 const ENFORCED: Duration = Duration::from_secs(30);
 
@@ -66,7 +74,33 @@ fn members_and_listed_clients_get_in_and_strangers_do_not() -> Result<()> {
 
     ensemble.patch(&json!({"networkPolicy": {"clients": null}}))?;
     drop(restriction);
-    expect("the defaults", [listed; 3])?;
+    expect("the defaults", [listed, listed, "metrics shipper page"])?;
+    let page = targets
+        .last()
+        .and_then(|it| it.split_once('='))
+        .context("no page")?
+        .1;
+    let (namespace, name) = callers[2];
+    let statuses = namespace.exec(
+        name,
+        &[
+            "/usr/bin/python3",
+            "-c",
+            FETCH,
+            page,
+            "/",
+            "/events",
+            "/metrics",
+        ],
+    )?;
+    ensure!(
+        statuses.trim() == "403 403 200",
+        "the operator answers {statuses}"
+    );
+
+    let line = json!({"matchLabels": {"kubernetes.io/metadata.name": elsewhere.name}});
+    ensemble.patch(&json!({"networkPolicy": {"clients": [{"namespaceSelector": line}]}}))?;
+    expect("another namespace is named", [listed; 3])?;
 
     ensemble.patch(&json!({"networkPolicy": {"enabled": false}}))?;
     let all = format!("quorum election observers {listed}");

@@ -93,7 +93,11 @@ pub(crate) fn answer(shared: &Shared, name: &str, trace_mask: Option<&str>) -> V
 /// True if the answer gets the status 500. Apache's `monitor` fails without a quorum, and that is
 /// how Zabbix's template notices an outage.
 pub(crate) fn is_failure(shared: &Shared, name: &str) -> bool {
-    matches!(name, "monitor" | "mntr") && !shared.answers_reads()
+    match name {
+        "monitor" | "mntr" => !shared.answers_reads(),
+        "ruok" => facts::is_rejoining(shared, &shared.status.lock()),
+        _ => false,
+    }
 }
 
 /// True if a command looks at all connections, watches or ephemeral nodes.

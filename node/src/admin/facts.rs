@@ -128,9 +128,35 @@ pub(crate) fn measure_files(shared: &Shared) {
         last_snapshot: snapshots.last().map(written),
         open: std::fs::read_dir("/proc/self/fd").map(Iterator::count).ok(),
     };
-    *shared.metrics.files.lock() = files;
+    *shared.metrics.files.lock() = within_disk_limit(files);
     let diverged = kept::diverged(&both[0]).unwrap_or_default();
     shared.status.lock().diverged_histories = diverged.len();
+}
+
+/// A folder on a node's disk may take up less than that has free. The operator names its limits in
+/// bytes, separated by commas.
+fn within_disk_limit(mut files: Files) -> Files {
+    let limits = std::env::var("ZOOKEEPER_NODE_DISK_LIMITS").unwrap_or_default();
+    if let Some(limit) = limits
+        .split(',')
+        .filter_map(|it| it.parse::<u64>().ok())
+        .min()
+    {
+        let left = limit.saturating_sub(files.snapshot_bytes + files.log_bytes);
+        for (free, all) in files.room.iter_mut().flatten() {
+            (*free, *all) = (left.min(*free), limit.min(*all));
+        }
+    }
+    files
+}
+
+/// True while a restarted member is to fail its probes: it has no leader yet, and `ruok.holdMs` is
+/// not over.
+pub(crate) fn is_rejoining(shared: &Shared, status: &Status) -> bool {
+    let hold = shared.config.quorum.as_ref().map(|it| it.ruok_hold);
+    hold.is_some_and(|hold| shared.metrics.started.0.elapsed() < hold)
+        && status.epoch.0 > 0
+        && !status.serving
 }
 
 fn ms_since_1970(time: SystemTime) -> u64 {

@@ -76,6 +76,7 @@ pub(crate) async fn answer(command: Command, argument: Vec<u8>, shared: &Arc<Sha
 fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
     let (status, metrics) = (shared.status.lock().clone(), &shared.metrics);
     match command {
+        Command::Ruok if facts::is_rejoining(shared, &status) => String::new(),
         Command::Ruok => "imok".into(),
         Command::Envi => "Environment:\n".to_owned() + &lines(facts::environment(), "="),
         Command::Gtmk | Command::Stmk => {

@@ -35,8 +35,8 @@ struct Taken {
 /// The place of one connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// Within the limits, and counted for this address.
-    Ordinary(IpAddr),
+    /// Within the limits, and counted for this address, if it is the client's own.
+    Ordinary(Option<IpAddr>),
     /// Above the limits, and without a session so far.
     Reserved,
     /// Above the limits, with a session. These are counted apart, so that clients that retry leave
@@ -82,8 +82,9 @@ impl Admission {
             .unwrap_or(0)
     }
 
-    /// Takes a place for a connection from this address, if there is one.
-    pub(crate) fn admit(&self, from: IpAddr) -> Option<Place> {
+    /// Takes a place for a connection from this address, if there is one. Behind a sidecar there is
+    /// no address: all clients would share the limit of one.
+    pub(crate) fn admit(&self, from: Option<IpAddr>) -> Option<Place> {
         let mut taken = self.taken.lock();
         let ordinary = self.ordinary(from, &mut taken);
         if ordinary.is_some() {
@@ -91,8 +92,9 @@ impl Admission {
         }
         // Probes come from this machine. Others must not keep them out, not even with connections
         // that send nothing.
-        let has_room =
-            taken.reserved < limits::RESERVED_CONNECTIONS * (1 + u32::from(from.is_loopback()));
+        let has_room = taken.reserved
+            < limits::RESERVED_CONNECTIONS
+                * (1 + u32::from(from.is_some_and(|it| it.is_loopback())));
         taken.reserved += u32::from(has_room);
         has_room.then_some(Place::Reserved)
     }
@@ -112,20 +114,22 @@ impl Admission {
 
     /// Exchanges a surplus place for an ordinary one, if there is one by now. A client that
     /// reconnects is first counted in addition to its own old connection.
-    pub(crate) fn settle(&self, from: IpAddr) -> Option<Place> {
+    pub(crate) fn settle(&self, from: Option<IpAddr>) -> Option<Place> {
         let mut taken = self.taken.lock();
         let place = self.ordinary(from, &mut taken)?;
         taken.surplus -= 1;
         Some(place)
     }
 
-    fn ordinary(&self, address: IpAddr, taken: &mut Taken) -> Option<Place> {
-        let of_address = taken.by_address.get(&address).copied().unwrap_or(0);
-        if of_address >= self.per_address || taken.all >= self.limit() {
+    fn ordinary(&self, address: Option<IpAddr>, taken: &mut Taken) -> Option<Place> {
+        let of_address = address.and_then(|it| taken.by_address.get(&it).copied());
+        if of_address.unwrap_or(0) >= self.per_address || taken.all >= self.limit() {
             return None;
         }
         taken.all += 1;
-        taken.by_address.insert(address, of_address + 1);
+        if let Some(address) = address {
+            *taken.by_address.entry(address).or_default() += 1;
+        }
         Some(Place::Ordinary(address))
     }
 
@@ -138,7 +142,9 @@ impl Admission {
             Place::Surplus => return taken.surplus -= 1,
         };
         taken.all -= 1;
-        if let Some(count) = taken.by_address.get_mut(&address) {
+        if let Some(address) = address
+            && let Some(count) = taken.by_address.get_mut(&address)
+        {
             *count -= 1;
             if *count == 0 {
                 taken.by_address.remove(&address);
@@ -167,7 +173,7 @@ mod tests {
             fitting: u32::MAX.into(),
             taken: Mutex::default(),
         };
-        let from = |text: &str| admission.admit(text.parse().unwrap());
+        let from = |text: &str| admission.admit(text.parse().ok());
         assert!(matches!(from("10.0.0.1"), Some(Place::Ordinary(_))));
         let second = from("10.0.0.1").unwrap();
         assert_eq!(from("10.0.0.1"), Some(Place::Reserved));
@@ -184,7 +190,7 @@ mod tests {
             admission.begin_session(Place::Reserved),
             Some(Place::Surplus)
         );
-        let settle = || admission.settle("10.0.0.1".parse().unwrap());
+        let settle = || admission.settle("10.0.0.1".parse().ok());
         assert_eq!(settle(), None);
         admission.leave(second);
         assert_eq!(settle(), Some(second));
@@ -202,7 +208,7 @@ mod tests {
             fitting: u32::MAX.into(),
             taken: Mutex::default(),
         };
-        let address = |n| IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, n]);
+        let address = |n| Some(IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, n]));
         for from in (1..=100_u16).map(address) {
             assert_eq!(admission.admit(from), Some(Place::Ordinary(from)));
         }

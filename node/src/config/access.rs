@@ -43,6 +43,8 @@ pub struct Access {
     /// Secret from which passwords of sessions are derived; `None` to use the session's id alone,
     /// as Apache does.
     pub session_secret: Option<Secret>,
+    /// True if new sessions get passwords that Apache's servers accept.
+    pub apache_passwords: bool,
     /// The four-letter words that are answered.
     pub four_letter_words: FourLetterWords,
 }
@@ -219,6 +221,7 @@ pub(super) fn access(values: &mut Values) -> Access {
         ensemble_names: ensemble_names(values),
         required_schemes: required_schemes(values),
         session_secret: session_secret.as_deref().map(Secret::new),
+        apache_passwords: values.flag("apacheSessionPasswords"),
         four_letter_words: four_letter_words(
             &values.text("4lw.commands.whitelist").unwrap_or_default(),
         ),

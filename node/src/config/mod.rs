@@ -395,6 +395,8 @@ pub struct Quorum {
     pub site_dir: Option<PathBuf>,
     /// Other places than their hosts from which servers may call these ports.
     pub allow_from: Origins,
+    /// How long a restarted member may fail `ruok` while it has no leader.
+    pub ruok_hold: Duration,
     /// Number of attempts to open the election port; 0 for no limit.
     pub election_port_bind_retry: u32,
     /// Maximum duration of connecting to an election port.

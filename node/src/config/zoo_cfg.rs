@@ -488,6 +488,7 @@ fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
         ensemble: hex(values, history::ENSEMBLE),
         at_least: hex(values, history::AT_LEAST).map_or(Zxid::ZERO, Zxid),
         entropy: 0,
+        session_key: Default::default(),
     }
 }
 
@@ -547,6 +548,7 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
         observer_sync_enabled: values.flag(sync_key) || values.flag(standby::FOLLOWS),
         site_dir: values.text(SITE_DIR).map(PathBuf::from),
         allow_from: values.origins("quorum.allowFrom"),
+        ruok_hold: Duration::from_millis(values.count("ruok.holdMs").into()),
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),
         election_port_bind_retry: values.count("electionPortBindRetry"),
         connect_timeout_ms: values.count("cnxTimeout"),

@@ -215,10 +215,9 @@ impl Clients for LocalClients {
             return;
         };
         let mut response = response.clone();
-        if let Some(secret) = self.shared.config.access.session_secret
-            && let Some(password) = connection
-                .holder()
-                .and_then(|it| secret.bound_password(response.session, it))
+        if let Some(holder) = connection.holder()
+            && let Some(secret) = self.shared.session_secret()
+            && let Some(password) = secret.bound_password(response.session, holder)
         {
             response.password = Bytes::copy_from_slice(&password);
         }

@@ -265,6 +265,7 @@ impl Driver {
         status.state = peer.state();
         status.cannot_vote = peer.history_state() != HistoryState::Whole;
         status.is_copy = peer.history_state() == HistoryState::Copied;
+        status.session_secret = member.session_secret();
         status.short_of = peer.falls_short_of();
         let ensemble = peer.identity().ensemble;
         status.ensemble = ensemble.is_settled.then_some(ensemble.number);

@@ -262,7 +262,7 @@ table! {
         Gauge, "zookeeper_node_request_limit_bytes", "`jute.maxbuffer`.", |s| s.clients.request_max;
         Counter, "zookeeper_node_limits_reached", "How often clients have reached a `limit`.", |s| labelled(["limit"], Limit::ALL.map(|it| ([it.name()], s.metrics.limits[&it].get() as f64)));
         Gauge, "outstanding_tls_handshake", "Clients that have yet to finish their TLS handshake.", |s| s.metrics.tls_handshakes.load(Ordering::Relaxed);
-        Gauge, "zookeeper_node_certificate_expiry_timestamp_seconds", "When the certificate ends that a `port` shows.", |s| s.by_port(|it| it.current().own.not_after_s as f64);
+        Gauge, "zookeeper_node_certificate_expiry_timestamp_seconds", "When the certificate that a `port` shows ends, or a CA in its chain.", |s| s.by_port(|it| it.current().ends_at_s as f64);
         Gauge, "zookeeper_node_certificate_start_timestamp_seconds", "When it began.", |s| s.by_port(|it| it.current().own.not_before_s as f64);
         Gauge, "zookeeper_node_certificate_files_unusable", "1 if the stores of a `port` have changed and cannot be used, so that it keeps older certificates.", |s| s.by_port(|it| it.is_outdated().into());
 

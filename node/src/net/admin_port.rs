@@ -15,6 +15,7 @@ use bytes::{Buf, Bytes};
 use futures_util::StreamExt;
 use node_core::limits;
 use node_core::proto::data::Id;
+use node_core::replica::acl;
 use node_core::zxid::Zxid;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -212,7 +213,8 @@ impl Port {
         Ok((status, JSON, Bytes::from_owner(Unread { text, _room })).into_response())
     }
 
-    /// Returns the caller's identities, if the ACL of the root gives them all permissions.
+    /// Returns the caller's identities, if the ACL of the root gives them all permissions, and
+    /// not to everybody else, too.
     fn authorize(&self, caller: SocketAddr, request: &Parts) -> Result<Vec<Id>, Refusal> {
         if !self.shared.is_serving() {
             return refuse(StatusCode::SERVICE_UNAVAILABLE, &commands::not_serving());
@@ -243,7 +245,14 @@ impl Port {
         let Some(ids) = ids.filter(|ids| access.is_enough(ids)) else {
             return refuse(StatusCode::UNAUTHORIZED, "Not authenticated");
         };
-        match self.shared.replica.read().gives_all_rights(&ids) {
+        let replica = self.shared.replica.read();
+        // Any password is an identity, and these commands pass by the ACLs of all other nodes.
+        let is_open = !access.skip_acl && replica.tree().gives_all_rights(&[]);
+        match replica.gives_all_rights(&ids) {
+            true if is_open && !ids.contains(&acl::super_id()) => refuse(
+                StatusCode::FORBIDDEN,
+                "Not authorized: while / is open to everyone, only the superuser may. Set DigestAuthenticationProvider.superDigest, or give / an ACL",
+            ),
             true => Ok(ids),
             false => refuse(StatusCode::FORBIDDEN, "Not authorized"),
         }

@@ -194,6 +194,7 @@ impl Gate {
         stream: TcpStream,
         from: SocketAddr,
     ) -> Option<Admitted<G>> {
+        let source = super::source_of(&stream).ok()?;
         let is_stranger = !self.server_addresses().contains(&from.ip());
         if is_stranger {
             self.look_up_members();
@@ -242,7 +243,7 @@ impl Gate {
                 );
             }
             Some(_) => {}
-            None if self.admits(id, from.ip()).await => {}
+            None if self.allows(source) || self.admits(id, from.ip()).await => {}
             None => return self.refuse(&format!("{from}, which claims to be server {id}")),
         }
         if G::IS_BEFORE_SASL {
@@ -303,8 +304,12 @@ impl Gate {
         self.report(Limit::UnknownServer, who)
     }
 
+    fn allows(&self, from: IpAddr) -> bool {
+        self.allowed.networks.iter().any(|it| it.contains(from))
+    }
+
     async fn admits(self: &Arc<Self>, id: ServerId, from: IpAddr) -> bool {
-        if self.allowed.networks.iter().any(|it| it.contains(from)) {
+        if self.allows(from) {
             return true;
         }
         let (addresses, mut hosts) = (&self.shared.addresses, self.names_of(id));

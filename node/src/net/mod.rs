@@ -151,6 +151,27 @@ async fn call(
     }
 }
 
+/// True if a sidecar has passed this call on, so that its address says nothing of the caller. Istio
+/// has an address for that, and Linkerd calls from the one that it calls.
+pub(crate) fn is_from_sidecar(stream: &TcpStream) -> bool {
+    let ip = |it: io::Result<SocketAddr>| it.ok().map(|it| it.ip().to_canonical());
+    let ends = ip(stream.peer_addr()).zip(ip(stream.local_addr()));
+    ends.is_some_and(|(from, to)| ISTIO.contains(&from) || from == to && !from.is_loopback())
+}
+
+const ISTIO: [IpAddr; 2] = [
+    IpAddr::V4(Ipv4Addr::new(127, 0, 0, 6)),
+    IpAddr::V6(Ipv6Addr::new(0, 0, 0, 0, 0, 0, 0, 6)),
+];
+
+/// The address of a connection's other end. A sidecar has Istio's, which is a loopback address.
+fn source_of(stream: &TcpStream) -> io::Result<IpAddr> {
+    match is_from_sidecar(stream) {
+        true => Ok(ISTIO[0]),
+        false => Ok(stream.peer_addr()?.ip().to_canonical()),
+    }
+}
+
 async fn call_address(own: Option<IpAddr>, mut to: SocketAddr, port: u16) -> io::Result<TcpStream> {
     to.set_port(port);
     let socket = match to {

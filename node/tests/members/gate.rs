@@ -16,7 +16,7 @@ use crate::ensemble::Ensemble;
 const HOME: Ipv4Addr = Ipv4Addr::LOCALHOST;
 const ELSEWHERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 9);
 
-fn call(from: Ipv4Addr, to: &str) -> TcpStream {
+pub(crate) fn call(from: Ipv4Addr, to: &str) -> TcpStream {
     let socket = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
     bind(&socket, &SocketAddr::from((from, 0))).unwrap();
     connect(&socket, &to.parse::<SocketAddr>().unwrap()).unwrap();

@@ -49,6 +49,7 @@ mod slips;
 mod slow_writes;
 mod stale_dns;
 mod stopping;
+mod strangers;
 mod tenants;
 mod time;
 mod warnings;

@@ -34,8 +34,12 @@ pub struct Endpoint {
     pub client: Option<Arc<ClientConfig>>,
     /// The certificate that this side shows.
     pub own: Summary,
+    /// When it stops working: the earliest end in its chain, with the root if that is trusted here.
+    /// In seconds since 1970.
+    pub ends_at_s: i64,
     /// The certificates of the trust store.
     pub trusted: Vec<Summary>,
+    chain: Vec<CertificateDer<'static>>,
     trust: Option<Arc<Trust>>,
 }
 
@@ -90,6 +94,8 @@ impl Endpoint {
         let (provider, versions) = rules.for_key(own.key.algorithm())?;
         let certificates = trusted.map(|store| store.trusted).unwrap_or_default();
         let summaries = certificates.iter().map(summary).collect::<Result<_, _>>()?;
+        let ends_at_s = end_of(&own.cert, &certificates);
+        let chain = own.cert.clone();
         let trust =
             |all| Trust::new(all, &provider, rules.client_auth == ClientAuth::Need).map(Arc::new);
         let trust = Some(certificates)
@@ -136,7 +142,9 @@ impl Endpoint {
             for_pinned_callers,
             client,
             own: own_summary,
+            ends_at_s,
             trusted: summaries,
+            chain,
             trust,
         })
     }
@@ -160,14 +168,48 @@ impl Endpoint {
             trust.verify_client_cert(own, rest, UnixTime::now()).is_ok()
         })
     }
-}
 
-impl Summary {
-    /// True if its validity has ended.
+    /// True if its chain has ended.
     #[must_use]
     pub fn has_expired(&self) -> bool {
-        self.not_after_s < UnixTime::now().as_secs().cast_signed()
+        self.ends_at_s < UnixTime::now().as_secs().cast_signed()
     }
+
+    /// True if its certificate is not valid yet.
+    #[must_use]
+    pub fn is_early(&self) -> bool {
+        self.own.not_before_s > UnixTime::now().as_secs().cast_signed()
+    }
+
+    /// True if a server with the same trust store would accept this one.
+    #[must_use]
+    pub fn trusts_itself(&self) -> bool {
+        self.trusts(&self.chain)
+    }
+
+    /// True if its certificate has this host among its names.
+    #[must_use]
+    pub fn names(&self, host: &str) -> bool {
+        crate::names_host(&self.chain[0], host)
+    }
+}
+
+/// A root that was renewed with its key is there twice, and the later one counts.
+fn end_of(chain: &[CertificateDer<'_>], trusted: &[CertificateDer<'_>]) -> i64 {
+    let end = |it: &X509Certificate<'_>| it.validity().not_after.timestamp();
+    let mut earliest = i64::MAX;
+    for link in chain.iter().filter_map(parse) {
+        earliest = earliest.min(end(&link));
+        let roots = trusted.iter().filter_map(parse);
+        if let Some(root) = roots
+            .filter(|ca| is_issuer(ca, &link))
+            .map(|ca| end(&ca))
+            .max()
+        {
+            return earliest.min(root);
+        }
+    }
+    earliest
 }
 
 impl Rules {

@@ -64,6 +64,17 @@ type Refused = Box<dyn Fn(SocketAddr, &io::Error) + Send + Sync>;
 #[derive(Clone, Debug, Default)]
 pub struct Chain(pub Vec<CertificateDer<'static>>);
 
+/// Listens at an address. `[::]` stands for both versions of IP, or for the one that the kernel
+/// has.
+pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    match TcpListener::bind(address).await {
+        Err(_) if address.ip() == std::net::Ipv6Addr::UNSPECIFIED => {
+            TcpListener::bind(("0.0.0.0", address.port())).await
+        }
+        bound => bound,
+    }
+}
+
 /// Waits for a caller's first byte, and leaves it unread. True if it is that of TLS. No other
 /// protocol on our ports begins with it.
 pub async fn begins_with_tls(stream: &TcpStream) -> io::Result<bool> {

@@ -363,6 +363,7 @@ keys! {
     "observer.syncEnabled", "", "", TrueFalse, Used, "The same as syncEnabled, and overrides it.";
     "electionAlg", "3", "", Number(3, 3), Used, "The election algorithm. There is only one.";
     "quorum.allowFrom", "127.0.0.0/8,::1", "", Origins, Used, "The quorum and election ports let in a server that calls from the host in its `server.N` line, and any server that calls from one of these places. List proxies and NAT gateways here, and servers that start before `reconfig` has added them. In a host name, `{id}` stands for the caller's id. `0.0.0.0/0,::/0` lets everyone in, as Apache's servers do.";
+    "ruok.holdMs", "0", "", Number(0, 600_000), Used, "A restarted member fails `ruok` until it has found its leader, but at most for this long. The images set it, because their charts' probes ask nothing else. Apache's server does not know this key.";
     "quorumListenOnAllIPs", "false", "", TrueFalse, Used, "If true, the quorum and election ports bind to all addresses instead of this server's own.";
     "electionPortBindRetry", "3", "attempts", Number(0, INT), Used, "How often the server tries to bind the election port; 0 means forever.";
     "leaderServes", "yes", "", YesNo, Used, "If no, the leader leaves the clients to the other servers, unless it is the only voter.";
@@ -512,7 +513,8 @@ keys! {
     "DigestAuthenticationProvider.superDigest", "", "", Text, Used, "The name and digest (super:base64) of the user who may do everything. A change takes effect while the server runs.";
     "DigestAuthenticationProvider.superDigestPath", "", "", Text, Used, "A file with that value. It overrides the key above. Apache's server does not know this key.";
     "DigestAuthenticationProvider.digestAlg", "SHA1", "", HASHES, Used, "The hash algorithm for passwords. ACLs that were made with another one no longer match.";
-    "sessionSecret", "", "", Text, Used, "The secret from which session passwords are derived; it must be the same on all servers. Without it, as with Apache's servers, they are derived from the session ids, and anyone who sees an id can end that session. Do not set it while one of Apache's servers is in the ensemble: those do not know this key.";
+    "apacheSessionPasswords", "false", "", TrueFalse, Used, "If true, new sessions get the passwords of Apache's servers, which anyone can compute. Set it, and restart the clients, before one of those servers or of release 0.6.0 joins an ensemble that has begun on later ones. Apache's server does not know this key.";
+    "sessionSecret", "", "", Text, Used, "The secret from which session passwords are derived; it must be the same on all servers. An ensemble that begins empty on our servers without it draws its own, and keeps that for good. Any other derives them from the session ids, as Apache's servers do, so anyone who sees an id can end that session. Do not set it while one of Apache's servers is in the ensemble: those do not know this key.";
     "sessionSecretPath", "", "", Text, Used, "A file with that secret. It overrides the key above. Apache's server does not know this key.";
     "X509AuthenticationProvider.superUser", "", "", Text, Used, "The subject of the certificate whose client may do everything.";
     "superUser", "", "", Text, Used, "The SASL identity that may do everything. `superUser.1` and so on name more.";

@@ -263,7 +263,13 @@ async fn publish_refusal(
 ) {
     if error.class() == Class::Refused {
         let words = error.to_string();
-        let status = blocked(backend.previous(), spec.generation, "Refused", &words, Now::now());
+        let status = blocked(
+            backend.previous(),
+            spec.generation,
+            "Refused",
+            &words,
+            Now::now(),
+        );
         if let Err(error) = backend.publish(&status).await {
             console.line(&error.to_string());
         }

@@ -35,8 +35,12 @@ impl World {
             );
             let is_current = |secret: &Arc<Value>| {
                 let notes = &secret["metadata"]["annotations"];
-                notes["answers"].as_str() == Some(&spec.to_string())
-                    && now < notes["renew-at"].as_str().unwrap().parse().unwrap()
+                let seconds =
+                    |it: &Value| Some(it.as_str()?.trim_end_matches('s').parse::<i64>().unwrap());
+                let usual = seconds(&spec["duration"]).unwrap() / 3;
+                let early = seconds(&spec["renewBefore"]).unwrap_or(usual);
+                notes["answers"].as_str() == Some(&content(spec))
+                    && now < seconds(&notes["ends-at"]).unwrap() - early
             };
             if !self.store.find(&key).is_some_and(is_current) {
                 self.store.remove(&key);
@@ -46,21 +50,24 @@ impl World {
     }
 }
 
+/// What a certificate is issued again for, if it changes.
+fn content(spec: &Value) -> String {
+    let mut spec = spec.clone();
+    spec.as_object_mut().unwrap().remove("renewBefore");
+    spec.to_string()
+}
+
 fn answer(spec: &Value, now: i64) -> Value {
     let names: Option<Vec<String>> = serde_json::from_value(spec["dnsNames"].clone()).unwrap();
-    let lifetime: i64 = spec["duration"]
-        .as_str()
-        .unwrap()
-        .trim_end_matches('s')
-        .parse()
-        .unwrap();
+    let seconds = |field: &str| Some(spec[field].as_str()?.trim_end_matches('s').parse().unwrap());
+    let lifetime: i64 = seconds("duration").unwrap();
     let mut params = CertificateParams::new(names.unwrap_or_default()).unwrap();
     params.not_before = OffsetDateTime::from_unix_timestamp(now).unwrap();
     params.not_after = OffsetDateTime::from_unix_timestamp(now + lifetime).unwrap();
     let issuer = &spec["issuerRef"];
     let (key, ca) = (
         KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
-        ca_of(&issuer.to_string()),
+        ca_of(&issuer.to_string(), now),
     );
     let certificate = params.signed_by(&key, &ca).unwrap();
     let mut chain = certificate.pem();
@@ -74,7 +81,7 @@ fn answer(spec: &Value, now: i64) -> Value {
     let notes = json!({
         "cert-manager.io/issuer-name": issuer["name"], "cert-manager.io/issuer-kind": issuer["kind"],
         "cert-manager.io/issuer-group": issuer["group"],
-        "answers": spec.to_string(), "renew-at": (now + lifetime * 2 / 3).to_string(),
+        "answers": content(spec), "ends-at": (now + lifetime).to_string(),
     });
     let encode = |pem: String| BASE64_STANDARD.encode(pem);
     json!({
@@ -86,11 +93,19 @@ fn answer(spec: &Value, now: i64) -> Value {
 
 type Ca = Arc<CertifiedIssuer<'static, KeyPair>>;
 
-fn ca_of(issuer: &str) -> Ca {
+/// The CA of the issuer `by-the-recipe` lasts 90 days, and gets a new key after 60.
+fn ca_of(issuer: &str, now: i64) -> Ca {
+    const DAY: i64 = 24 * 3600;
+    let start = issuer
+        .contains("by-the-recipe")
+        .then(|| now - now % (60 * DAY));
     static ALL: Mutex<BTreeMap<String, Ca>> = Mutex::new(BTreeMap::new());
     let make = || {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, issuer);
+        if let Some(start) = start {
+            params.not_after = OffsetDateTime::from_unix_timestamp(start + 90 * DAY).unwrap();
+        }
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Arc::new(
             CertifiedIssuer::self_signed(
@@ -102,7 +117,7 @@ fn ca_of(issuer: &str) -> Ca {
     };
     ALL.lock()
         .unwrap()
-        .entry(issuer.to_owned())
+        .entry(format!("{issuer} {start:?}"))
         .or_insert_with(make)
         .clone()
 }

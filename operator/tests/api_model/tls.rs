@@ -173,6 +173,11 @@ fn distrust(judge: &Server, other: &Server, now: i64) -> Option<&'static str> {
     );
     if !trust.iter().any(|ca| shown.is_from(ca)) {
         Some("a CA is not trusted")
+    } else if trust
+        .iter()
+        .all(|ca| !shown.is_from(ca) || ca.not_after <= now)
+    {
+        Some("a CA has expired")
     } else if shown.not_after <= now {
         Some("a certificate has expired")
     } else {

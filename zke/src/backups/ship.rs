@@ -11,7 +11,6 @@ use node_backup::{Bucket, ShipOptions, Shipper};
 use rustix::fs::{Mode, chmod};
 use rustix::process::umask;
 use serde_json::json;
-use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::EnvFilter;
 
@@ -124,13 +123,7 @@ impl Ship {
         let bucket = Bucket::open(&self.backup.to)?;
         let shipper = self.backup.shipper(cx, bucket.clone(), options).await?;
         if let Some(address) = self.listen {
-            let bound = match TcpListener::bind(address).await {
-                // The kernel may lack IPv6.
-                Err(_) if address.ip() == std::net::Ipv6Addr::UNSPECIFIED => {
-                    TcpListener::bind(("0.0.0.0", address.port())).await
-                }
-                bound => bound,
-            };
+            let bound = web::bind(address).await;
             let listener = bound.with_context(|| format!("cannot listen at {address}"))?;
             tracing::info!("serving /metrics and /state at {}", listener.local_addr()?);
             report::spawn(listener, bucket, shipper.state());

@@ -226,6 +226,18 @@ groups:
             are blocked and no other alert on it can fire.
           runbook_url: docs/runbooks/ZooKeeperEnsembleUnreachable.md
 
+      - alert: ZooKeeperEnsembleNotScraped
+        expr: |-
+          max by (namespace, ensemble) (zookeeper_operator_ensemble_leader) > 0
+          unless on (namespace, ensemble) up{member!=""} == 1
+          unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus scrapes no member of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }}
+          description: The operator sees a leader, but no metrics of a member arrive. So no alert on its disks, memory or certificates can fire.
+          runbook_url: docs/runbooks/ZooKeeperEnsembleNotScraped.md
+
       # The number of healthy voters, if some are away and the rest are just a quorum. Only the leader counts its followers,
       # so a gap in its scrapes is bridged.
       - record: ensemble:zookeeper_bare_quorum:voters

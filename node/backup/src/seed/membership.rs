@@ -75,7 +75,8 @@ pub(super) fn create_dir(dir: &Path) -> Result<()> {
     let dir = std::path::absolute(dir).map_err(StorageError::io("find", dir))?;
     if let Some(parent) = dir.parent().filter(|_| !dir.is_dir()) {
         create_dir(parent)?;
-        fs::create_dir(&dir).map_err(StorageError::io("create the directory", &dir))?;
+        node_storage::files::create_private_dirs(&dir)
+            .map_err(StorageError::io("create the directory", &dir))?;
         sync_dir(parent)?;
     }
     Ok(())

@@ -135,14 +135,15 @@ impl Chain {
         Ok(Extended::Complete)
     }
 
-    /// Writes the head if the chain has grown, or if its time is more than `slack` behind. If the
+    /// Writes the head if its time is more than `slack` behind; without any slack, at each change.
+    /// A bucket with versions keeps every head, so a new segment alone is no reason. If the
     /// store only keeps an older head, as one with a retention policy does, that is noted in
     /// `head_error`: readers find the segments behind it.
     pub(super) async fn write_head(&mut self, slack: Duration) -> Result<()> {
         let head = self.head;
         if self.written.is_some_and(|written| {
             let behind = head.until.duration_since(written.until).unsigned_abs();
-            written.last == head.last && behind <= slack
+            (written.last == head.last || !slack.is_zero()) && behind <= slack
         }) {
             return Ok(());
         }
@@ -161,7 +162,7 @@ impl Chain {
 
     /// The latest time that readers accept, by the stored head.
     pub(super) fn recorded_until(&self) -> Option<Timestamp> {
-        self.written.map(|head| head.until.max(head.last.time))
+        self.written.map(|head| head.until.max(self.head.last.time))
     }
 
     /// Passes the segments of other shippers, and own ones whose answers were lost. Returns true if

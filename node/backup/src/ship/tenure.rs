@@ -44,7 +44,7 @@ impl Tenure {
     }
 }
 
-/// Without writes, the head is renewed this often.
+/// The head is renewed this often.
 pub(super) const IDLE_HEAD: Duration = Duration::from_secs(60);
 
 /// Covers an election, a restart of the shipper, and clocks that differ.

@@ -7,7 +7,7 @@ use super::connections::Client;
 use super::pipeline::Pending;
 use super::prep::WriteRequest;
 use super::question::Question;
-use super::session::is_password;
+use super::session::{Secret, is_password};
 use super::work::Work;
 use super::{Context, Member, Mode};
 use crate::limits::Limit;
@@ -63,6 +63,7 @@ impl Member {
             cx.work(Work::Close(connection));
             return;
         }
+        self.ids.follow(self.peer.identity().session_key);
         if session == SessionId(0) {
             client.session = self.ids.allocate();
             return self.begin_session(cx, connection, client, &request);
@@ -182,6 +183,12 @@ impl Member {
         let client = self.connections.client(pending.connection?)?;
         self.connections.establish(pending.connection?);
         Some(self.accepted(client, false))
+    }
+
+    /// The secret from which this server derives the passwords of sessions.
+    #[must_use]
+    pub fn session_secret(&self) -> Option<Secret> {
+        Secret::of(self.peer.identity().session_key).or(self.ids.secret())
     }
 
     pub(super) fn accepted(&self, client: Client, is_reader: bool) -> ConnectResponse {

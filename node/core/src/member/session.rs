@@ -12,6 +12,7 @@ use super::grace::Grace;
 pub use crate::hash::apaches_password;
 use crate::peer::effect::LinkId;
 use crate::proto::data::SessionTimeout;
+use crate::proto::identity::SessionKey;
 use crate::proto::quorum::Route;
 use crate::zxid::{ServerId, SessionId, Time};
 
@@ -29,6 +30,12 @@ impl Secret {
     pub fn new(text: &str) -> Self {
         let digest = Sha1::digest(text.as_bytes());
         Self(std::array::from_fn(|n| digest[n]))
+    }
+
+    /// The secret of an ensemble that has drawn its own.
+    #[must_use]
+    pub fn of(key: SessionKey) -> Option<Self> {
+        key.bytes().map(Self)
     }
 
     /// The password to give to a client with the certificate of `owner`, instead of the session's
@@ -71,6 +78,8 @@ const BY_SECRET: i64 = 1 << 55;
 pub struct SessionIds {
     next: i64,
     secret: Option<Secret>,
+    /// True if new sessions get Apache's passwords, although there may be a secret.
+    is_like_apache: bool,
 }
 
 impl SessionIds {
@@ -82,14 +91,40 @@ impl SessionIds {
         let next = time | mark | (server.0 << 56);
         // This value is reserved: as the owner of a node, it marks a container.
         let next = if next == i64::MIN { next + 1 } else { next };
-        Self { next, secret }
+        Self {
+            next,
+            secret,
+            is_like_apache: false,
+        }
+    }
+
+    /// Gives new sessions passwords that Apache's servers accept. Older ones keep theirs.
+    #[must_use]
+    pub fn like_apache(self, is_like_apache: bool) -> Self {
+        Self {
+            is_like_apache,
+            ..self
+        }
+    }
+
+    /// Takes up the ensemble's own secret, if it has one. That overrules a configured one: its
+    /// sessions are alive.
+    pub(super) fn follow(&mut self, key: SessionKey) {
+        self.secret = Secret::of(key).or(self.secret);
+    }
+
+    /// The secret in use.
+    #[must_use]
+    pub fn secret(&self) -> Option<Secret> {
+        self.secret
     }
 
     /// Returns an id that was not used before.
     pub fn allocate(&mut self) -> SessionId {
-        let id = self.next;
+        let id = self.next & !BY_SECRET;
         self.next += 1;
-        SessionId(id)
+        let is_by_secret = self.secret.is_some() && !self.is_like_apache;
+        SessionId(if is_by_secret { id | BY_SECRET } else { id })
     }
 
     /// Names this process to its leaders.

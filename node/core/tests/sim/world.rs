@@ -287,6 +287,7 @@ impl World {
             standby: node.standby,
             is_site: node.is_site,
             entropy: time * 1000 + id.0 * 2,
+            session_key: node_core::proto::identity::SessionKey((time * 1000 + id.0) as u128),
             ..self.options
         };
         let mut peer = Peer::with_options(config, options, recovered, now);

@@ -5,9 +5,10 @@
 //! three layers, because `zoo.cfg` may be mounted, or rewritten by a reconfiguration:
 //!
 //! ```text
-//! overrides   the switches for protection, and the Java properties that Apache never takes from zoo.cfg
-//! zoo.cfg     written from the variables if it is missing, and with Confluent's at every start
-//! defaults    the other Java properties, the stores for TLS, and Apache's defaults where ours differ
+//! overrides   the switches for protection, and the Java properties that Apache never takes from
+//! zoo.cfg zoo.cfg     written from the variables if it is missing, and with Confluent's at every
+//! start defaults    the other Java properties, the stores for TLS, and Apache's defaults where
+//! ours differ
 //! ```
 
 use std::collections::BTreeMap;
@@ -178,7 +179,7 @@ const DEFAULTS: [(&str, &str); 4] = [
     ("autopurge.purgeInterval", "0"),
     // A container's own name may resolve only later.
     ("electionPortBindRetry", "0"),
-    // The charts' probes pass without a quorum. If a new pod had to wait for DNS, the next one
-    // would stop before it has joined.
-    ("quorum.allowFrom", "0.0.0.0/0,::/0"),
+    // The others let a new pod in only when its name resolves. The charts' probes would pass before
+    // that, and the next pod would stop.
+    ("ruok.holdMs", "20000"),
 ];

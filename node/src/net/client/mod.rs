@@ -79,6 +79,14 @@ async fn sleep(pause: Duration) {
     Box::pin(tokio::time::sleep(pause)).await;
 }
 
+/// A client's address, unless a sidecar hides it.
+fn own_address(
+    stream: &tokio::net::TcpStream,
+    peer: std::net::SocketAddr,
+) -> Option<std::net::IpAddr> {
+    (!crate::net::is_from_sidecar(stream)).then(|| peer.ip())
+}
+
 /// Accepts clients.
 pub async fn listen(
     listener: TcpListener,
@@ -94,7 +102,7 @@ pub async fn listen(
         let Some((stream, peer)) = crate::net::accept(&listener).await else {
             continue;
         };
-        let place = shared.intake.admission.admit(peer.ip());
+        let place = shared.intake.admission.admit(own_address(&stream, peer));
         if place.is_none_or(|place| place == Place::Reserved) {
             shared.metrics.reached(Limit::Connections, &peer);
         }
@@ -471,7 +479,7 @@ impl Task {
             .shared
             .intake
             .admission
-            .settle(self.connection.peer.ip());
+            .settle(own_address(&self.socket.stream, self.connection.peer));
         self.place = place.unwrap_or(self.place);
         place.is_some()
     }

@@ -162,11 +162,9 @@ impl Task {
 
     /// Replaces a password that is bound to this client's certificate by the session's own.
     fn unbind(&self, request: &mut ConnectRequest) {
-        if let (Some(secret), Some(owner), Some(named)) = (
-            self.shared.config.access.session_secret,
-            self.connection.holder(),
-            &mut request.password,
-        ) && let Some(password) = secret.unbind(request.session, owner, named)
+        if let (Some(owner), Some(named)) = (self.connection.holder(), &mut request.password)
+            && let Some(secret) = self.shared.session_secret()
+            && let Some(password) = secret.unbind(request.session, owner, named)
         {
             *named = Bytes::copy_from_slice(&password);
         }

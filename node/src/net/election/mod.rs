@@ -346,14 +346,14 @@ impl ElectionPort {
         if from > self.my_id {
             return self.keep(from, caller.wire, caller.rest);
         }
-        let source = caller.wire.socket().peer_addr();
+        let source = super::source_of(caller.wire.socket());
         drop(caller.wire);
         let peer = self.peers.entry(from).or_default();
         peer.connection = None;
         peer.announced = caller.greeting.addresses;
         peer.announced.retain(|(host, _)| !is_wildcard(host));
         if let Ok(source) = source {
-            self.sighted(from, source.ip().to_canonical());
+            self.sighted(from, source);
         }
         self.dial_if_needed(from);
     }
@@ -365,9 +365,10 @@ impl ElectionPort {
             return;
         }
         let socket = wire.socket();
-        let address = match super::guard(socket, self.ack_timeout).and_then(|()| socket.peer_addr())
+        let address = match super::guard(socket, self.ack_timeout)
+            .and_then(|()| super::source_of(socket))
         {
-            Ok(address) => Arc::new(address.ip().to_canonical()),
+            Ok(address) => Arc::new(address),
             Err(error) => {
                 return tracing::debug!(peer = %from, %error, "an election connection broke at once");
             }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::StorageError;
-pub use real::RealFiles;
+pub use real::{RealFiles, create_private_dirs};
 
 /// Mode for opening a file for writing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

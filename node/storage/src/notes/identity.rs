@@ -5,7 +5,7 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use node_core::proto::identity::{EnsembleId, Identity, Origin};
+use node_core::proto::identity::{EnsembleId, Identity, Origin, SessionKey};
 use node_core::zxid::{Epoch, ServerId, Zxid};
 use parking_lot::Mutex;
 
@@ -46,6 +46,9 @@ fn parse(text: &str) -> Option<Identity> {
                 from: Zxid(hex(from)?),
             }),
             ["server", id, "generation", it] => identity.seat(ServerId(id.parse().ok()?), hex(it)?),
+            ["sessions", key] => {
+                identity.session_key = SessionKey(u128::from_str_radix(key, 16).ok()?);
+            }
             _ => {}
         }
     }
@@ -62,6 +65,9 @@ fn text(identity: &Identity) -> String {
     }
     for seat in &identity.seats {
         let _ = writeln!(text, "server {} generation {:x}", seat.id, seat.generation);
+    }
+    if identity.session_key.bytes().is_some() {
+        let _ = writeln!(text, "sessions {:032x}", identity.session_key.0);
     }
     format!("{text}sum {:016x}\n", marks::sum(text.as_bytes()))
 }

@@ -1,6 +1,6 @@
 //! What our servers tell each other about their disks (docs/internals/identity.md).
 
-use bytes::BytesMut;
+use bytes::{BufMut, BytesMut};
 
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::record;
@@ -63,6 +63,38 @@ record! {
     }
 }
 
+/// The random bytes from which the passwords of sessions are derived. All zeros stand for none.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct SessionKey(pub u128);
+
+impl SessionKey {
+    /// The bytes, if there are any.
+    #[must_use]
+    pub fn bytes(self) -> Option<[u8; 16]> {
+        (self.0 != 0).then(|| self.0.to_be_bytes())
+    }
+}
+
+/// Shows nothing, because packets are logged.
+impl std::fmt::Debug for SessionKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("SessionKey")
+    }
+}
+
+impl Jute for SessionKey {
+    const MIN_LEN: usize = 16;
+
+    fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        let (high, low) = (input.read::<i64>()?, input.read::<i64>()?);
+        Ok(Self(u128::from(high as u64) << 64 | u128::from(low as u64)))
+    }
+
+    fn write(&self, out: &mut BytesMut) {
+        out.put_u128(self.0);
+    }
+}
+
 record! {
     /// A server's knowledge of whose history it has.
     #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,6 +105,8 @@ record! {
         pub lineage: Vec<Origin>,
         /// The seats that have changed disks. Its own entry is the generation of this disk.
         pub seats: Vec<Seat>,
+        /// Only an ensemble that has begun on our servers has one.
+        pub session_key: SessionKey,
     }
 }
 

@@ -63,6 +63,8 @@ pub struct Request {
     pub names: Vec<String>,
     /// The lifetime in seconds.
     pub lifetime_s: u64,
+    /// How long before its end it is to be issued again, if that must be sooner than usual.
+    pub renew_before_s: Option<u64>,
 }
 
 /// A certificate that cert-manager has issued, with the CAs that came with it.
@@ -113,6 +115,12 @@ impl Store {
             }
         }
         Ok(changed)
+    }
+
+    /// When a credential stops working, by all CAs that are known.
+    fn end_of(&self, credential: &Credential) -> i64 {
+        let offered = self.offers.values().flat_map(|it| &it.trust);
+        credential.end(self.members.trust.iter().chain(offered))
     }
 
     /// True if a holder has a certificate without this name.
@@ -268,17 +276,35 @@ impl fmt::Debug for Store {
 }
 
 impl Request {
-    /// The request that a manifest makes for these names; `None` if it names no issuer.
-    pub fn of(spec: &ValidSpec, names: &[String]) -> Option<Self> {
+    /// The request that a manifest makes for these names; `None` if it names no issuer. `offer` is
+    /// the last answer to it.
+    pub fn of(spec: &ValidSpec, names: &[String], offer: Option<&Offer>) -> Option<Self> {
+        let lifetime_s = spec.tls.certificate_lifetime.as_secs();
+        let most = lifetime_s.saturating_sub(RENEWAL_PAUSE_S as u64);
         Some(Self {
             issuer: spec.tls.issuer.clone()?,
             names: names.to_vec(),
-            lifetime_s: spec.tls.certificate_lifetime.as_secs(),
+            lifetime_s,
+            renew_before_s: offer.and_then(Offer::renew_before_s).map(|it| it.min(most)),
         })
     }
 }
 
+/// The least time between two certificates of one holder.
+const RENEWAL_PAUSE_S: i64 = 60;
+/// cert-manager refuses a shorter `renewBefore`.
+const RENEW_BEFORE_MIN_S: i64 = 300;
+
 impl Offer {
+    /// cert-manager signs beyond the end of its CA, and a renewed CA renews no certificate. So one
+    /// that outlasts its chain is issued again halfway to that end, until it has the new CA.
+    fn renew_before_s(&self) -> Option<u64> {
+        let (own, end) = (&self.leaf.certificate, self.leaf.end(self.trust.iter()));
+        let renew_at = own.not_before + ((end - own.not_before) / 2).max(RENEWAL_PAUSE_S);
+        let before = (own.not_after - renew_at).max(RENEW_BEFORE_MIN_S);
+        (end < own.not_after).then_some(before.unsigned_abs())
+    }
+
     /// Reads a Secret of cert-manager. `None` until it has a key, a certificate and the CA of that
     /// certificate.
     pub fn read(files: &Files) -> Option<Self> {

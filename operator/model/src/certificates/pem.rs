@@ -120,6 +120,20 @@ impl Credential {
         self.chain().any(|it| it.is_from(ca))
     }
 
+    /// When it stops working: the earliest end in its chain, up to a root among `trust`. A root
+    /// that was renewed with its key is there twice, and the later one counts.
+    pub(super) fn end<'a>(&self, trust: impl Iterator<Item = &'a Certificate> + Clone) -> i64 {
+        let mut earliest = i64::MAX;
+        for link in self.chain() {
+            earliest = earliest.min(link.not_after);
+            let roots = trust.clone().filter(|ca| link.is_from(ca));
+            if let Some(root) = roots.map(|ca| ca.not_after).max() {
+                return earliest.min(root);
+            }
+        }
+        earliest
+    }
+
     /// True if it names one of these CAs as its issuer, but lacks that one's signature. Asked only
     /// when a Secret is read, since it is slow.
     pub(super) fn is_forged(&self, trust: &[Certificate]) -> bool {

@@ -76,6 +76,7 @@ pub fn review(
         had.is_none_or(|it| *it == site.edition)
     });
     let steps = [
+        Review::shun,
         Review::admit,
         Review::make_ca,
         Review::trust,
@@ -96,7 +97,7 @@ pub fn review(
         grace_ends: phase.and_then(|it| cx.grace_ends(it)).and_then(time),
         expiry: cx
             .leaves()
-            .map(|it| it.certificate.not_after)
+            .map(|it| it.end(store.members.trust.iter()))
             .min()
             .and_then(time),
         trusted: fingerprints(&store.members.trust),
@@ -124,6 +125,17 @@ struct Review<'a> {
 }
 
 impl Review<'_> {
+    /// An older copy of a Secret must not bring back a CA whose key may have leaked. The manifest
+    /// may well return to an earlier issuer.
+    fn shun(&self) -> Option<CertStep> {
+        let own = self.store.ca.all.iter().map(|it| &it.certificate);
+        let is_offered = |ca| self.store.offers.values().any(|it| it.trust.contains(ca));
+        let all = own.chain(&self.store.members.trust);
+        let retired = all.filter(|ca| self.spec.tls.retired.contains(&ca.fingerprint));
+        let returned = fingerprints(retired.filter(|ca| !is_offered(*ca)));
+        (!returned.is_empty()).then_some(CertStep::Distrust(returned))
+    }
+
     fn admit(&self) -> Option<CertStep> {
         self.store.ca.sites.chore(self.spec)
     }
@@ -185,7 +197,7 @@ impl Review<'_> {
         let holders = self.holders.keys();
         let mut new: BTreeMap<_, _> = holders.map(|it| (*it, self.names(*it))).collect();
         new.retain(|holder, names| {
-            Request::of(self.spec, names)
+            Request::of(self.spec, names, self.store.offers.get(holder))
                 .is_some_and(|it| self.store.requests.get(holder) != Some(&it))
         });
         (!new.is_empty()).then_some(CertStep::Request(new))
@@ -333,7 +345,7 @@ impl Review<'_> {
 
     fn waits_for(&self, phase: Option<Phase>) -> Option<Awaited> {
         // cert-manager renews a certificate when a third of its life is left.
-        let is_fresh = |it: &Offer| self.left(&it.leaf) > span(&it.leaf) / 3;
+        let is_fresh = |it: &Offer| self.left(&it.leaf) > self.span(&it.leaf) / 3;
         let late = self.holders.keys().copied();
         let late: Vec<Holder> = late
             .filter(|it| {
@@ -447,12 +459,16 @@ impl Review<'_> {
     }
 
     fn left(&self, credential: &Credential) -> i64 {
-        credential.certificate.not_after - self.now
+        self.store.end_of(credential) - self.now
+    }
+
+    fn span(&self, leaf: &Credential) -> i64 {
+        self.store.end_of(leaf) - leaf.certificate.not_before
     }
 
     /// An issuer may grant less than the manifest asks for.
     fn lifetime_of(&self, leaf: &Credential) -> i64 {
-        let granted = span(leaf) - backdating(self.spec, &leaf.certificate);
+        let granted = self.span(leaf) - backdating(self.spec, &leaf.certificate);
         granted.min(seconds(self.spec.tls.certificate_lifetime))
     }
 }
@@ -514,10 +530,6 @@ fn holders(
 fn fingerprints<'a>(cas: impl IntoIterator<Item = &'a Certificate>) -> Vec<String> {
     let all: BTreeSet<&String> = cas.into_iter().map(|it| &it.fingerprint).collect();
     all.into_iter().cloned().collect()
-}
-
-fn span(leaf: &Credential) -> i64 {
-    leaf.certificate.not_after - leaf.certificate.not_before
 }
 
 fn seconds(duration: Duration) -> i64 {

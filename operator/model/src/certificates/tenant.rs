@@ -26,7 +26,7 @@ impl Store {
             return Ok(None);
         };
         let is_valid = |it: &Credential| {
-            it.certificate.not_after > now.as_second()
+            it.end(self.client.trust.iter()) > now.as_second()
                 && self.client.trust.iter().any(|ca| it.is_from(ca))
         };
         let before = ClientSecret::read(has);

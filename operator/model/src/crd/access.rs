@@ -138,8 +138,14 @@ pub struct NetworkPolicySettings {
     #[serde(default = "yes")]
     pub enabled: bool,
 
-    /// Peers that may connect to the client port. By default everyone may. Members and the operator
-    /// always may.
+    /// Admit the pods of the ensemble's namespace, and of `access.namespaces`, to the client port.
+    /// That is the default of a new ensemble, unless `clients` chooses among the namespace's pods.
+    /// One that was taken over, or has run under 0.6.0, admits everyone until this or `clients` is
+    /// set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_namespace: Option<bool>,
+
+    /// Further peers that may connect to the client port. Members and the operator always may.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::plain_list::<NetworkPolicyPeer>")]
     pub clients: Vec<NetworkPolicyPeer>,
@@ -149,6 +155,30 @@ pub struct NetworkPolicySettings {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::plain_list::<NetworkPolicyIngressRule>")]
     pub extra_ingress: Vec<NetworkPolicyIngressRule>,
+}
+
+/// Who may connect to the client port, if the cluster enforces NetworkPolicies.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ClientsStatus {
+    /// That in words.
+    pub admitted: String,
+    /// The reason, if everyone may.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open: Option<Opening>,
+    /// True if `networkPolicy.ownNamespace` defaults to true.
+    pub closed_by_default: bool,
+}
+
+/// A reason why everyone may connect.
+#[derive(JsonSchema, Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Opening {
+    /// The ensemble may have had clients anywhere before this operator saw it.
+    HadClients,
+    /// A Service is a NodePort or a LoadBalancer.
+    ServiceExposed,
+    /// The manifest turns the policy off.
+    NoNetworkPolicy,
 }
 
 /// PodDisruptionBudgets that keep node drains from breaking the quorum.
@@ -226,6 +256,7 @@ impl Default for NetworkPolicySettings {
     fn default() -> Self {
         Self {
             enabled: true,
+            own_namespace: None,
             clients: Vec::new(),
             extra_ingress: Vec::new(),
         }

@@ -53,8 +53,8 @@ pub struct ZooKeeperEnsembleStatus {
     pub server_ids: Option<ServerIds>,
 
     /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.
-    /// Only while they apply: `WritesLost`, `HistoryShort`,
-    /// `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
+    /// Only while they apply: `OpenToAll`, `WritesLost`, `HistoryShort`, `MemoryPressure`,
+    /// `MemoryUnlimited`, `UpdateFailing`,
     /// `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
     /// `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
     /// `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
@@ -73,6 +73,10 @@ pub struct ZooKeeperEnsembleStatus {
     /// The leader's epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i64>,
+
+    /// Who may connect to the client port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clients: Option<super::access::ClientsStatus>,
 
     /// How far the history has come. Only a recovery goes on from less.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -130,6 +130,10 @@ pub struct TlsStatus {
     /// SHA-256 fingerprints of the trusted CAs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub trusted: Vec<String>,
+    /// Those of the last CAs that were given up. An older copy of a Secret does not bring them
+    /// back.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub retired: Vec<String>,
 }
 
 fn issuer() -> String {

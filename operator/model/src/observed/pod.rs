@@ -85,4 +85,8 @@ pub struct Services {
     pub missing: Option<String>,
     /// True while they are to select only the pods that are marked as staying.
     pub are_selective: bool,
+    /// True if all pods have the labels that make the selectors unique.
+    pub may_be_distinct: bool,
+    /// Who may connect to the client port. `None` for processes.
+    pub clients: Option<crate::crd::access::ClientsStatus>,
 }

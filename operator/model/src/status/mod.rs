@@ -22,6 +22,7 @@ use crate::crd::status::{
 };
 use crate::crd::tls::TlsStatus;
 use crate::membership::{Membership, Role, ServerId};
+use crate::observed::certificates::{CertStep, Certificates};
 use crate::observed::{Instance, Member, Observed, State, UpdateSlot, epoch};
 use crate::plan::recovery::copies::copies;
 use crate::plan::recovery::status as recovery;
@@ -67,6 +68,7 @@ pub fn compute(
         leader: observed.leader().map(|id| id.0),
         epoch: now_epoch.or(previous.epoch),
         history: observed.history(spec),
+        clients: observed.services.clients.clone(),
         leader_changes: leader_changes::leader_changes(spec, observed, plan, previous, now),
         initial: initial(observed, plan, previous),
         membership: observed
@@ -267,9 +269,21 @@ fn tls(spec: &ValidSpec, observed: &Observed, plan: &Plan) -> Option<TlsStatus> 
         waits_for_clients_until: certificates.grace_ends.map(Time),
         certificates_expire_at: certificates.expiry.map(Time),
         trusted: certificates.trusted.clone(),
+        retired: retired_cas(&tls.retired, certificates),
     };
     Some(status).filter(|status| *status != TlsStatus::default())
 }
+
+/// A CA is recorded before it is given up.
+fn retired_cas(recorded: &[String], certificates: &Certificates) -> Vec<String> {
+    let mut all = recorded.to_vec();
+    if let Some(CertStep::Distrust(cas)) = &certificates.chore {
+        all.extend(cas.iter().filter(|it| !recorded.contains(it)).cloned());
+    }
+    all.split_off(all.len().saturating_sub(RETIRED_CAS))
+}
+
+const RETIRED_CAS: usize = 16;
 
 /// A membership by server ids.
 fn recorded(membership: &Membership) -> MembershipStatus {

@@ -7,6 +7,7 @@ use super::summary::{
     TOO_FEW_ZONES, WRITES_LOST,
 };
 use crate::advice::{Advice, Cause, Remedy};
+use crate::crd::access::Opening;
 use crate::crd::status::Finding;
 use crate::membership::ServerId;
 use crate::observed::{Member, Observed, Resize};
@@ -77,6 +78,24 @@ pub(super) fn warnings(spec: &ValidSpec, observed: &Observed) -> impl Iterator<I
             (MEMORY_PRESSURE, true, reason, it.message)
         }))
         .chain(left_behind(&observed.seats))
+        .chain(open_to_all(observed))
+}
+
+/// Whoever turns the policy off needs no reminder.
+fn open_to_all(observed: &Observed) -> Option<Finding> {
+    let (reason, cure) = match observed.services.clients.as_ref()?.open? {
+        Opening::HadClients => (
+            "HadClients",
+            "to admit only this namespace, its tenants and the namespace OTHER, add to the spec: networkPolicy: {ownNamespace: true, clients: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: OTHER}}}]}",
+        ),
+        Opening::ServiceExposed => (
+            "ServiceExposed",
+            "to admit only some callers of the exposed Service, name the addresses that the pods see: networkPolicy: {clients: [{ipBlock: {cidr: 192.0.2.0/24}}]}",
+        ),
+        Opening::NoNetworkPolicy => return None,
+    };
+    let words = format!("every pod of the cluster may connect; {cure}");
+    Some(("OpenToAll", true, reason, words))
 }
 
 /// The advice of those warnings that count for the verdict.

@@ -36,6 +36,9 @@ pub struct Tls {
     /// the status, too.
     #[serde(skip)]
     pub by_default: bool,
+    /// The fingerprints of the CAs that were given up. They come from the status, too.
+    #[serde(skip)]
+    pub retired: Vec<String>,
     /// The highest stage that is possible for now.
     #[serde(skip)]
     pub limit: Option<TlsStage>,
@@ -60,6 +63,7 @@ impl Tls {
             }
         };
         (self.stage, self.by_default) = (TlsStage { servers, clients }, by_default);
+        self.retired = recorded.map(|it| it.retired.clone()).unwrap_or_default();
     }
 
     /// The stage to reach.
@@ -127,6 +131,7 @@ impl Default for Tls {
             ca_renewed_at: None,
             stage: TlsStage::default(),
             by_default: false,
+            retired: Vec::new(),
             limit: None,
         }
     }

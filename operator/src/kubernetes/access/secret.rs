@@ -181,15 +181,18 @@ pub(super) async fn cancel_request(
 /// Asks cert-manager, if the ensemble has an issuer. That happens in the ensemble's namespace,
 /// since an Issuer serves only its own.
 async fn offer(cx: &EnsembleApi<'_>, tenant: &Tenant) -> Result<Option<Offer>, BackendError> {
-    let Some(request) = Request::of(cx.spec, &[]) else {
+    if cx.spec.tls.issuer.is_none() {
         return Ok(None);
-    };
+    }
     let name = request_name(cx, tenant);
     // This refuses a foreign Secret, which cert-manager would overwrite.
     let answer = secrets::find(cx, &name).await?;
+    let offer = answer.and_then(|it| Offer::read(&secrets::files(&it)));
     let found: Option<Certificate> = cx.get("Certificate", &name).await?;
     found.iter().try_for_each(|it| cx.check_ours(it))?;
-    if found.and_then(|it| it.request()).as_ref() != Some(&request) {
+    if let Some(request) = Request::of(cx.spec, &[], offer.as_ref())
+        && found.and_then(|it| it.request()).as_ref() != Some(&request)
+    {
         let subject = (tenant.namespace(), tenant.name());
         cx.apply(&Certificate::named(
             &cx.ensemble,
@@ -200,7 +203,7 @@ async fn offer(cx: &EnsembleApi<'_>, tenant: &Tenant) -> Result<Option<Offer>, B
         ))
         .await?;
     }
-    Ok(answer.and_then(|it| Offer::read(&secrets::files(&it))))
+    Ok(offer)
 }
 
 fn request_name(cx: &EnsembleApi<'_>, tenant: &Tenant) -> String {

@@ -39,6 +39,8 @@ pub struct Options {
     pub settings: Settings,
     /// Where to serve the page, `/metrics`, `/healthz` and `/readyz`.
     pub http_address: SocketAddr,
+    /// True if the page answers every caller.
+    pub public_page: bool,
     /// Name of the lease.
     pub lease_name: String,
     /// Its namespace. By default the one that the client is configured with.
@@ -99,7 +101,12 @@ pub async fn run(options: Options) -> Result<(), RunError> {
             what: format!("listening on {} (--http-address)", options.http_address),
             error,
         })?;
-    let pages = web::serve(listener, monitor.clone(), health.clone());
+    let pages = web::serve(
+        listener,
+        monitor.clone(),
+        health.clone(),
+        options.public_page,
+    );
     let config = config().await?;
     let client = |rate| client(config.clone(), &monitor.metrics, rate);
     let namespace = options.lease_namespace.as_ref();

@@ -1,13 +1,14 @@
 //! Serves the operator's HTTP endpoints: the page, `/metrics`, `/healthz`, `/readyz`.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use tokio::net::TcpListener;
@@ -72,18 +73,36 @@ impl Health {
 
 /// Opens the port early, so that a wrong address ends the start with a clear error.
 pub async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
-    TcpListener::bind(address).await
+    ::web::bind(address).await
 }
 
-/// Serves the endpoints until the process ends.
-pub async fn serve(listener: TcpListener, monitor: Monitor, health: Health) {
+/// Serves the endpoints until the process ends. The page shows all ensembles, so it answers only a
+/// port-forward, unless it `is_public`.
+pub async fn serve(listener: TcpListener, monitor: Monitor, health: Health, is_public: bool) {
+    let page = web::page_routes(monitor.clone()).route_layer(from_fn_with_state(is_public, guard));
     let pages = Router::new()
         .route("/metrics", get(metrics_page))
         .route("/healthz", get(healthz))
         .route("/readyz", get(readyz))
-        .with_state((monitor.clone(), health))
-        .merge(web::page_routes(monitor));
+        .with_state((monitor, health))
+        .merge(page);
     web::serve(listener, pages).await;
+}
+
+async fn guard(
+    State(is_public): State<bool>,
+    ConnectInfo(caller): ConnectInfo<SocketAddr>,
+    request: Request,
+    next: Next,
+) -> Response {
+    // A mesh's sidecar calls from another loopback address.
+    let from = caller.ip().to_canonical();
+    if is_public || from == Ipv4Addr::LOCALHOST || from == Ipv6Addr::LOCALHOST {
+        return next.run(request).await;
+    }
+    let words =
+        "this page answers only kubectl port-forward; the chart's value page.public opens it\n";
+    (StatusCode::FORBIDDEN, words).into_response()
 }
 
 async fn metrics_page(State((monitor, health)): State<(Monitor, Health)>) -> Response {

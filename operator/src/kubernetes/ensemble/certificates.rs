@@ -153,7 +153,7 @@ impl CertCache {
     ) -> Result<(), BackendError> {
         self.read_at = None;
         match step {
-            CertStep::Request(wanted) => return request(cx, wanted).await,
+            CertStep::Request(wanted) => return request(cx, &self.store, wanted).await,
             CertStep::Cancel(holders) => return cancel(cx, holders).await,
             CertStep::MakeCa
             | CertStep::Admit { .. }
@@ -261,10 +261,15 @@ async fn list_certificates(
 
 async fn request(
     cx: &EnsembleApi<'_>,
+    store: &Store,
     wanted: &BTreeMap<Holder, Vec<String>>,
 ) -> Result<(), BackendError> {
-    let request =
-        |(holder, names): (&Holder, &Vec<String>)| Some((*holder, Request::of(cx.spec, names)?));
+    let request = |(holder, names): (&Holder, &Vec<String>)| {
+        Some((
+            *holder,
+            Request::of(cx.spec, names, store.offers.get(holder))?,
+        ))
+    };
     for (holder, request) in wanted.iter().filter_map(request) {
         let certificate = Certificate::new(&cx.ensemble, cx.spec, holder, &request);
         let name = certificate.name_any();

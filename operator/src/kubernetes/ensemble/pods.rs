@@ -495,7 +495,8 @@ async fn update_pod(
     id: ServerId,
     role: Role,
 ) -> Result<(), BackendError> {
-    let own = names::member_labels(&cx.spec.name, id, role);
+    let mut own = names::member_labels(&cx.spec.name, id, role);
+    own.extend(names::distinctions(u8::MAX));
     match Given::of(cx.spec, role).patch(pod, &own) {
         Some(patch) => cx.patch_pod(pod, &patch).await,
         None => Ok(()),

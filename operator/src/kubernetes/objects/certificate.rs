@@ -64,6 +64,9 @@ impl Certificate {
             "usages": usages,
             "privateKey": {"algorithm": "ECDSA", "size": 256, "encoding": "PKCS8", "rotationPolicy": "Always"},
         });
+        if let Some(seconds) = request.renew_before_s {
+            spec["renewBefore"] = json!(format!("{seconds}s"));
+        }
         let names = request.names.iter();
         let (hosts, addresses): (Vec<_>, Vec<_>) =
             names.partition(|it| it.parse::<IpAddr>().is_err());
@@ -100,11 +103,15 @@ impl Certificate {
         let lists = NAME_FIELDS.into_iter();
         let names = lists.filter_map(|it| self.spec[it].as_array()).flatten();
         // cert-manager may write a duration back as `2160h0m0s`.
-        let lifetime: SignedDuration = self.spec["duration"].as_str()?.parse().ok()?;
+        let seconds = |field: &str| {
+            let duration: SignedDuration = self.spec[field].as_str()?.parse().ok()?;
+            Some(duration.as_secs().unsigned_abs())
+        };
         Some(Request {
             issuer: serde_json::from_value(self.spec["issuerRef"].clone()).ok()?,
             names: names.filter_map(Value::as_str).map(str::to_owned).collect(),
-            lifetime_s: lifetime.as_secs().unsigned_abs(),
+            lifetime_s: seconds("duration")?,
+            renew_before_s: seconds("renewBefore"),
         })
     }
 }

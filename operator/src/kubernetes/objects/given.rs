@@ -38,8 +38,9 @@ impl Given {
         if role == Role::Observer || voters.replicas > 1 && !voters.storage.ephemeral {
             let evictable = annotations.entry(SAFE_TO_EVICT.into());
             evictable.or_insert_with(|| "true".into());
-        } else {
-            // Karpenter has the opposite default.
+        } else if voters.replicas <= 1 {
+            // Karpenter has the opposite default. Several voters are safer without this: at a
+            // node's deadline it deletes such pods, all at once and whatever their budget says.
             annotations
                 .entry(DO_NOT_DISRUPT.into())
                 .or_insert_with(|| "true".into());

@@ -36,6 +36,7 @@ pub(super) mod merge_patch;
 pub mod monitor;
 pub mod names;
 pub mod pod;
+pub(super) mod policy;
 mod probes;
 pub(super) mod record;
 pub(super) mod requests;
@@ -48,12 +49,9 @@ pub(super) mod zones;
 use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::core::v1::{ConfigMap, Service, ServicePort};
-use k8s_openapi::api::networking::v1::{
-    NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
-    NetworkPolicySpec,
-};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::Resource;
 use zoo::answers::SHUTDOWN_DELAY;
@@ -146,7 +144,7 @@ pub fn shared(
     );
     if ensemble.spec.network_policy.enabled {
         objects.push(Object::NetworkPolicy(Box::new(
-            scope.network_policy(settings),
+            scope.network_policy(settings, observed),
         )));
     }
     if let Some(own) = &spec.pod_monitor {
@@ -352,97 +350,6 @@ impl Scope<'_> {
             status: None,
         }
     }
-
-    /// The shipper's PodMonitor, and the policy that opens its port even in a namespace that denies
-    /// all by default.
-    fn for_shipper(&self) -> impl Iterator<Item = Object> {
-        let name = &self.spec.name;
-        let metadata = self.metadata(names::for_shipper(name));
-        let own = self.spec.pod_monitor.as_ref();
-        let monitor = own.map(|own| Box::new(PodMonitor::of_shipper(metadata.clone(), name, own)));
-        let settings = &self.ensemble.spec.network_policy;
-        let mut rules = vec![NetworkPolicyIngressRule {
-            from: None,
-            ports: Some(vec![policy_port(names::METRICS_PORT)]),
-        }];
-        rules.extend_from_slice(&settings.extra_ingress);
-        let spec = Some(NetworkPolicySpec {
-            ingress: Some(rules),
-            pod_selector: Some(names::shipper_selector(name)),
-            policy_types: Some(vec!["Ingress".into()]),
-            egress: None,
-        });
-        let policy = settings
-            .enabled
-            .then(|| Box::new(NetworkPolicy { metadata, spec }));
-        policy
-            .map(Object::NetworkPolicy)
-            .into_iter()
-            .chain(monitor.map(Object::PodMonitor))
-    }
-
-    fn network_policy(&self, settings: &Settings) -> NetworkPolicy {
-        let members = NetworkPolicyPeer {
-            pod_selector: Some(names::label_selector(&self.spec.name, None)),
-            ..NetworkPolicyPeer::default()
-        };
-        let clients = &self.ensemble.spec.network_policy.clients;
-        let mut may_ask = vec![members.clone(), operator_pods(settings)];
-        may_ask.extend(self.spec.backup.as_ref().map(|_| NetworkPolicyPeer {
-            pod_selector: Some(names::shipper_selector(&self.spec.name)),
-            ..NetworkPolicyPeer::default()
-        }));
-        may_ask.extend(clients.iter().cloned());
-        let rule = |ports: &[u16], from: Vec<NetworkPolicyPeer>| NetworkPolicyIngressRule {
-            from: Some(from).filter(|from| !from.is_empty()),
-            ports: Some(ports.iter().map(|port| policy_port(*port)).collect()),
-        };
-        let may_ask = if clients.is_empty() {
-            Vec::new()
-        } else {
-            may_ask
-        };
-        let servers = std::iter::once(members).chain(take_over::old_servers(self.spec));
-        let mut among_servers = vec![names::QUORUM_PORT, names::ELECTION_PORT];
-        among_servers.extend(self.spec.observer_port());
-        let mut rules = vec![
-            rule(&among_servers, servers.collect()),
-            rule(&[names::CLIENT_PORT], may_ask),
-            rule(&[names::METRICS_PORT], Vec::new()),
-        ];
-        // Behind a load balancer, nothing tells where a site calls from. Its key does.
-        rules.extend((!self.spec.sites.is_empty()).then(|| rule(&[zoo::site::PORT], Vec::new())));
-        rules.extend_from_slice(&self.ensemble.spec.network_policy.extra_ingress);
-        NetworkPolicy {
-            metadata: self.metadata(self.spec.name.clone()),
-            spec: Some(NetworkPolicySpec {
-                ingress: Some(rules),
-                pod_selector: Some(names::label_selector(&self.spec.name, None)),
-                policy_types: Some(vec!["Ingress".into()]),
-                egress: None,
-            }),
-        }
-    }
-}
-
-/// The operator's pods, which query the members. Only those in the operator's namespace: elsewhere
-/// anyone could use the same labels.
-fn operator_pods(settings: &Settings) -> NetworkPolicyPeer {
-    let labels = BTreeMap::from([("app.kubernetes.io/name".into(), names::FIELD_MANAGER.into())]);
-    let namespace = settings.namespace.iter();
-    let namespace = namespace.map(|name| ("kubernetes.io/metadata.name".into(), name.clone()));
-    let namespace: BTreeMap<String, String> = namespace.collect();
-    NetworkPolicyPeer {
-        namespace_selector: Some(LabelSelector {
-            match_labels: Some(namespace).filter(|labels| !labels.is_empty()),
-            ..LabelSelector::default()
-        }),
-        pod_selector: Some(LabelSelector {
-            match_labels: Some(labels),
-            ..LabelSelector::default()
-        }),
-        ip_block: None,
-    }
 }
 
 /// The observers' `maxUnavailable`. Kubernetes counts every wanted observer that is not ready
@@ -473,13 +380,5 @@ fn service_port(name: &str, port: u16) -> ServicePort {
         protocol: Some("TCP".into()),
         target_port: Some(IntOrString::Int(port.into())),
         ..ServicePort::default()
-    }
-}
-
-fn policy_port(port: u16) -> NetworkPolicyPort {
-    NetworkPolicyPort {
-        port: Some(IntOrString::Int(port.into())),
-        protocol: Some("TCP".into()),
-        end_port: None,
     }
 }

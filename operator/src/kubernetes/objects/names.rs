@@ -319,6 +319,13 @@ pub(crate) fn shipper_selector(ensemble: &str) -> LabelSelector {
     }
 }
 
+/// A label for each bit of `number`. Every member's pod has them all, so they change nothing about
+/// what a Service selects. But they make its selector unique, which policies such as AKS's demand.
+pub(crate) fn distinctions(number: u8) -> impl Iterator<Item = (String, String)> {
+    let bits = (0..u8::BITS).filter(move |bit| number >> bit & 1 == 1);
+    bits.map(|bit| (format!("zookeeper.ensemble.dev/s{bit}"), "1".into()))
+}
+
 /// The labels of a member's pod and claims.
 pub fn member_labels(ensemble: &str, id: ServerId, role: Role) -> BTreeMap<String, String> {
     let mut labels = labels(ensemble);

@@ -4,10 +4,10 @@
 use k8s_openapi::DeepMerge;
 use k8s_openapi::api::core::v1::{
     Affinity, Capabilities, ConfigMapVolumeSource, Container, ContainerPort, EmptyDirVolumeSource,
-    KeyToPath, LocalObjectReference, PersistentVolumeClaimVolumeSource, Pod, PodAffinityTerm,
-    PodAntiAffinity, PodSecurityContext, PodSpec, PodTemplateSpec, SeccompProfile,
-    SecretVolumeSource, SecurityContext, TopologySpreadConstraint, Volume, VolumeMount,
-    WeightedPodAffinityTerm,
+    EnvVar, EnvVarSource, KeyToPath, LocalObjectReference, PersistentVolumeClaimVolumeSource, Pod,
+    PodAffinityTerm, PodAntiAffinity, PodSecurityContext, PodSpec, PodTemplateSpec,
+    ResourceFieldSelector, SeccompProfile, SecretVolumeSource, SecurityContext,
+    TopologySpreadConstraint, Volume, VolumeMount, WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
@@ -15,6 +15,7 @@ use kube::Resource;
 use super::probes::{probe, readiness};
 use crate::certificates::{CertSecret, TRUST_FILE, key_file};
 use crate::crd::ZooKeeperEnsemble;
+use crate::crd::spec::StorageSpec;
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
@@ -24,6 +25,7 @@ use crate::stage::TlsStage;
 use crate::wanted::desired::{Desired, hash_of};
 use crate::wanted::tls::Tls;
 use crate::wanted::valid_spec::ValidSpec;
+use crate::wanted::validate::bytes;
 
 /// The pod of a member. Create it instead of applying it: its fixed name prevents a second one from
 /// running.
@@ -78,6 +80,8 @@ pub fn pod(
     annotations
         .entry(DEFAULT_CONTAINER.into())
         .or_insert(names::CONTAINER.into());
+    let labels = pod.metadata.labels.get_or_insert_default();
+    labels.extend(names::distinctions(u8::MAX));
     if !given.tolerations.is_empty() {
         pod.spec.get_or_insert_default().tolerations = Some(given.tolerations);
     }
@@ -172,6 +176,7 @@ fn server(
         image: Some(image.clone()),
         image_pull_policy: pull.map(|policy| policy.name().into()),
         args: Some(args.map(str::to_owned).into()),
+        env: disk_limits(&spec.role(role).storage),
         liveness_probe: Some(probe("alive", 10, 6)),
         ports: Some(PORTS.map(|(name, port)| container_port(name, port)).into()),
         readiness_probe: Some(readiness(spec.role(role))),
@@ -183,6 +188,29 @@ fn server(
         volume_mounts: Some(mounts),
         ..Container::default()
     }
+}
+
+/// Tells a member without a volume at what size the kubelet would evict it, so that it purges
+/// before. A platform may add a limit that the manifest does not show.
+fn disk_limits(storage: &StorageSpec) -> Option<Vec<EnvVar>> {
+    let size = bytes(&storage.size).filter(|_| storage.ephemeral)? as u64;
+    let of_container = EnvVarSource {
+        resource_field_ref: Some(ResourceFieldSelector {
+            resource: "limits.ephemeral-storage".into(),
+            ..ResourceFieldSelector::default()
+        }),
+        ..EnvVarSource::default()
+    };
+    let variable = |name: &str, value, value_from| EnvVar {
+        name: name.into(),
+        value,
+        value_from,
+    };
+    let both = format!("{size},$(CONTAINER_DISK_LIMIT)");
+    Some(vec![
+        variable("CONTAINER_DISK_LIMIT", None, Some(of_container)),
+        variable("ZOOKEEPER_NODE_DISK_LIMITS", Some(both), None),
+    ])
 }
 
 pub(crate) fn mount(name: &str, path: &str) -> VolumeMount {
@@ -214,7 +242,10 @@ fn volumes(spec: &ValidSpec, id: ServerId, role: Role) -> Vec<Volume> {
     let data = match spec.role(role).storage.ephemeral {
         true => Volume {
             name: "data".into(),
-            empty_dir: Some(EmptyDirVolumeSource::default()),
+            empty_dir: Some(EmptyDirVolumeSource {
+                size_limit: Some(spec.role(role).storage.size.clone()),
+                ..EmptyDirVolumeSource::default()
+            }),
             ..Volume::default()
         },
         false => claim("data", names::data_claim(&spec.name, id)),

@@ -20,7 +20,7 @@ use super::pod::PORTS;
 use super::{Scope, names, service_port};
 use crate::crd::access::{ServiceKind, ServiceSettings};
 use crate::kubernetes::Settings;
-use crate::membership::{Role, ServerId};
+use crate::membership::{Role, SERVER_ID_MAX, ServerId};
 use crate::observed::{Instance, Member, Observed};
 use crate::wanted::valid_spec::ValidSpec;
 
@@ -44,9 +44,20 @@ impl Scope<'_> {
             }
             selector
         };
+        let forward = |role: Option<Role>, number: u32| {
+            let mut selector = select(role, None);
+            let number = u8::try_from(number).ok();
+            let number = number.filter(|_| observed.services.may_be_distinct);
+            selector.extend(number.into_iter().flat_map(names::distinctions));
+            selector
+        };
         let client = self.service(names::client_service(name), select(None, None), &own.client);
         let role = keeps_observers(self.spec, observed).then_some(Role::Observer);
-        let observers = self.service(names::observers(name), select(role, None), &own.observers);
+        let observers = self.service(
+            names::observers(name),
+            forward(role, if role.is_none() { NO_ID } else { 0 }),
+            &own.observers,
+        );
         let mut all = vec![self.headless(), client, observers];
         if !self.spec.sites.is_empty() {
             let (name, voters) = (names::sites_service(name), select(Some(Role::Voter), None));
@@ -55,8 +66,8 @@ impl Scope<'_> {
         let voters = (self.spec.voters.replicas > 0).then_some(Role::Voter);
         for id in observed.services.hosts.keys().copied() {
             let selector = match observed.heirs_of_address(id) {
-                Some(Role::Voter) => select(voters, None),
-                Some(Role::Observer) => select(role, None),
+                Some(Role::Voter) => forward(voters, id.0),
+                Some(Role::Observer) => forward(role, id.0),
                 // If ids run out, a voter gets one that clients know as an observer's.
                 None if observed.votes(id) && !observed.owns_address(id) => {
                     select(Some(Role::Observer), Some(id))
@@ -175,5 +186,7 @@ fn keeps_observers(spec: &ValidSpec, observed: &Observed) -> bool {
     spec.observers.replicas > 0 && (observers().any(stays) || !observers().any(leaves))
 }
 
+/// Tells a selector from those of all members' Services.
+const NO_ID: u32 = SERVER_ID_MAX + 1;
 const CLIENT_PORT: (&str, u16) = ("tcp-client", names::CLIENT_PORT);
 const SITES_PORT: (&str, u16) = ("tcp-sites", zoo::site::PORT);

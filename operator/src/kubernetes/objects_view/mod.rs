@@ -30,6 +30,7 @@ use thiserror::Error;
 use crate::crd::status::MembershipStatus;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
+use crate::kubernetes::objects::policy;
 use crate::kubernetes::objects::{names, pod};
 use crate::membership::{Address, Membership, Role, Server, ServerId};
 use crate::observed::query::Report;
@@ -219,6 +220,8 @@ pub fn observed(
     }
     outgoing::note_deletions(&mut observed, spec, &parts, seen);
     find_stale_files(&mut observed, spec, seen);
+    let has_pods = parts.values().any(|it| it.pod.is_some());
+    observed.services.clients = Some(policy::clients(ensemble, spec, status, has_pods));
     templates::note_lack_of_room(&mut observed, seen, now);
     templates::note_outdated_service(&mut observed, desired, seen, status);
     Ok(observed)
@@ -296,6 +299,10 @@ fn services(
         has_observers: seen.services.contains(&names::observers(name)),
         observers_address: Some(names::observers_address(name, &spec.namespace, domain)),
         are_selective: updates::are_marked(parts.values().filter_map(|it| it.pod)),
+        may_be_distinct: parts.values().filter_map(|it| it.pod).all(|pod| {
+            names::distinctions(u8::MAX).all(|(key, value)| pod.labels().get(&key) == Some(&value))
+        }),
+        clients: None,
     }
 }
 

@@ -6,6 +6,8 @@ mod addresses;
 mod backup;
 mod buckets;
 mod certificates;
+mod chains;
+mod closed;
 mod foreign_servers;
 mod in_place;
 mod moves;

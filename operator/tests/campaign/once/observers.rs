@@ -104,7 +104,9 @@ fn a_new_observer_changes_no_certificate_file_or_pod_of_another_member() {
                 let files = sim.object("configmaps", &format!("demo-{id}.zoo.cfg"));
                 // A voter's file follows the history, which grows by itself.
                 let lines = files["data"]["zoo.cfg"].as_str().unwrap().lines();
-                let lines = json!(Vec::from_iter(lines.filter(|it| !it.starts_with("history."))));
+                let lines = json!(Vec::from_iter(
+                    lines.filter(|it| !it.starts_with("history."))
+                ));
                 let pod = sim.object("pods", &format!("demo-{id}"));
                 let all = [
                     &certificates[format!("{id}.pem")],

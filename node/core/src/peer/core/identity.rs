@@ -135,6 +135,7 @@ impl PeerCore {
             ensemble: self.identities.own.ensemble,
             lineage: Vec::new(),
             seats,
+            session_key: self.identities.own.session_key,
         };
         if !self.is_whole() {
             identity.seat(self.my_id, NO_SEAT);
@@ -153,6 +154,20 @@ impl PeerCore {
             lineage.drain(..lineage.len().saturating_sub(limits::LINEAGE_EPOCHS));
         }
         identity
+    }
+
+    /// On a leader that begins a history: gives it a session key, unless a server that it has heard
+    /// could not use one.
+    pub(crate) fn draw_session_key(&mut self, effects: &mut Effects) {
+        let is_ours = |id: &ServerId| self.identities.card_of(*id).is_some();
+        let mut identity = self.identities.own.clone();
+        if self.history.last() == Zxid::ZERO
+            && identity.session_key.bytes().is_none()
+            && self.elections.heard_from.iter().all(is_ours)
+        {
+            identity.session_key = self.options.session_key;
+            self.set_identity(identity, effects);
+        }
     }
 
     /// On a leader: its history is the start of the current epoch.
@@ -189,6 +204,9 @@ impl PeerCore {
                 own.seats.retain(|seat| seat.generation != NO_SEAT);
             }
             own.ensemble = theirs.ensemble;
+        }
+        if own.ensemble.is_same_as(theirs.ensemble) && own.session_key.bytes().is_none() {
+            own.session_key = theirs.session_key;
         }
         if own.ensemble.is_same_as(theirs.ensemble) && !mutant!(LeaderAsksNobodyForSeats) {
             for seat in theirs.seats.iter().filter(|seat| seat.id != self.my_id) {

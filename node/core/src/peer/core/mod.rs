@@ -98,6 +98,8 @@ pub struct PeerOptions {
     pub at_least: Zxid,
     /// A random number of this process.
     pub entropy: i64,
+    /// The key for a history that begins under this process.
+    pub session_key: crate::proto::identity::SessionKey,
 }
 
 impl PeerOptions {

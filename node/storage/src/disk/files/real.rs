@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -20,6 +20,24 @@ use crate::disk::watchdog;
 /// The files of this machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealFiles;
+
+/// The mode of a new file: its owner's, and its group's if that has the directory. The data has all
+/// znodes, whatever their ACLs say.
+fn mode_in(dir: &Path) -> u32 {
+    0o600 | fs::metadata(dir).map_or(0, |it| it.mode() & 0o060)
+}
+
+/// Creates directories for their owner alone. The group gets them, too, where it may write or is
+/// inherited: Kubernetes' `fsGroup` and OpenShift's images rely on that when the user changes.
+pub fn create_private_dirs(path: &Path) -> io::Result<()> {
+    let existing = path.ancestors().find_map(|it| fs::metadata(it).ok());
+    let is_shared = existing.is_some_and(|it| it.mode() & 0o2020 != 0);
+    let mode = if is_shared { 0o770 } else { 0o700 };
+    fs::DirBuilder::new()
+        .recursive(true)
+        .mode(mode)
+        .create(path)
+}
 
 impl DiskFile for File {
     fn read_at(&self, out: &mut [u8], offset: u64) -> io::Result<usize> {
@@ -67,7 +85,7 @@ impl FileSystem for RealFiles {
 
     fn open_write(&self, path: &Path, how: Open) -> io::Result<Box<dyn DiskFile>> {
         let mut options = OpenOptions::new();
-        options.write(true);
+        options.write(true).mode(mode_in(parent(path)));
         match how {
             Open::New => options.create_new(true),
             Open::Empty => options.create(true).truncate(true),
@@ -116,7 +134,7 @@ impl FileSystem for RealFiles {
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        fs::create_dir_all(path)
+        create_private_dirs(path)
     }
 
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
@@ -279,5 +297,26 @@ mod tests {
             assert!(!is_unsupported(&errno.into()), "{errno}");
         }
         assert!(is_unsupported(&Errno::NOLCK.into()));
+    }
+
+    #[test]
+    fn new_files_are_closed_to_others_and_to_a_group_that_was_not_given_the_folder() {
+        use std::os::unix::fs::PermissionsExt;
+
+        for (given, is_shared) in [(0o755, false), (0o2755, true), (0o775, true)] {
+            let root = tempfile::tempdir().unwrap();
+            fs::set_permissions(&root, fs::Permissions::from_mode(given)).unwrap();
+            let log = root.path().join("version-2/log.1");
+            RealFiles.create_dir_all(parent(&log)).unwrap();
+            RealFiles.open_write(&log, Open::New).unwrap();
+            for path in [parent(&log), &log] {
+                let mode = fs::metadata(path).unwrap().mode();
+                assert_eq!(
+                    (mode & 0o007, mode & 0o040 != 0),
+                    (0, is_shared),
+                    "{given:o}"
+                );
+            }
+        }
     }
 }

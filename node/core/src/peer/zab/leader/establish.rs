@@ -148,6 +148,7 @@ impl Leader {
         if !cx.core.is_standalone() {
             cx.core.epochs.current = cx.core.epochs.accepted;
         }
+        cx.core.draw_session_key(cx.effects);
         if cx.core.has_addresses() {
             cx.core.open_origin();
         }

@@ -290,6 +290,7 @@ fn the_properties_that_apache_reads_count_beside_a_mounted_file() {
         admin.enableServer=true
         autopurge.purgeInterval=0
         electionPortBindRetry=0
+        ruok.holdMs=20000
         superUser=root
     "#]]
     .assert_eq(&beside(

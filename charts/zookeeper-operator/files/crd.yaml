@@ -397,9 +397,7 @@ spec:
                 description: Restrictions on who may connect to the members.
                 properties:
                   clients:
-                    description: |-
-                      Peers that may connect to the client port. By default everyone may. Members and the operator
-                      always may.
+                    description: Further peers that may connect to the client port. Members and the operator always may.
                     items:
                       properties:
                         ipBlock:
@@ -552,6 +550,14 @@ spec:
                       type: object
                     maxItems: 64
                     type: array
+                  ownNamespace:
+                    description: |-
+                      Admit the pods of the ensemble's namespace, and of `access.namespaces`, to the client port.
+                      That is the default of a new ensemble, unless `clients` chooses among the namespace's pods.
+                      One that was taken over, or has run under 0.6.0, admits everyone until this or `clients` is
+                      set.
+                    nullable: true
+                    type: boolean
                 type: object
               observers:
                 default:
@@ -3432,11 +3438,33 @@ spec:
                   before any of them is used.
                 nullable: true
                 type: string
+              clients:
+                description: Who may connect to the client port.
+                nullable: true
+                properties:
+                  admitted:
+                    default: ''
+                    description: That in words.
+                    type: string
+                  closedByDefault:
+                    default: false
+                    description: True if `networkPolicy.ownNamespace` defaults to true.
+                    type: boolean
+                  open:
+                    description: A reason why everyone may connect.
+                    enum:
+                    - HadClients
+                    - ServiceExposed
+                    - NoNetworkPolicy
+                    nullable: true
+                    type: string
+                type: object
               conditions:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.
-                  Only while they apply: `WritesLost`, `HistoryShort`, `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
+                  Only while they apply: `OpenToAll`, `WritesLost`, `HistoryShort`, `MemoryPressure`,
+                  `MemoryUnlimited`, `UpdateFailing`,
                   `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
                   `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
                   `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
@@ -4500,6 +4528,13 @@ spec:
                     - AcceptBoth
                     - TlsOnly
                     type: string
+                  retired:
+                    description: |-
+                      Those of the last CAs that were given up. An older copy of a Secret does not bring them
+                      back.
+                    items:
+                      type: string
+                    type: array
                   servers:
                     default: Plain
                     description: |-
@@ -4940,9 +4975,7 @@ spec:
                 description: Restrictions on who may connect to the members.
                 properties:
                   clients:
-                    description: |-
-                      Peers that may connect to the client port. By default everyone may. Members and the operator
-                      always may.
+                    description: Further peers that may connect to the client port. Members and the operator always may.
                     items:
                       properties:
                         ipBlock:
@@ -5095,6 +5128,14 @@ spec:
                       type: object
                     maxItems: 64
                     type: array
+                  ownNamespace:
+                    description: |-
+                      Admit the pods of the ensemble's namespace, and of `access.namespaces`, to the client port.
+                      That is the default of a new ensemble, unless `clients` chooses among the namespace's pods.
+                      One that was taken over, or has run under 0.6.0, admits everyone until this or `clients` is
+                      set.
+                    nullable: true
+                    type: boolean
                 type: object
               observers:
                 default:
@@ -7975,11 +8016,33 @@ spec:
                   before any of them is used.
                 nullable: true
                 type: string
+              clients:
+                description: Who may connect to the client port.
+                nullable: true
+                properties:
+                  admitted:
+                    default: ''
+                    description: That in words.
+                    type: string
+                  closedByDefault:
+                    default: false
+                    description: True if `networkPolicy.ownNamespace` defaults to true.
+                    type: boolean
+                  open:
+                    description: A reason why everyone may connect.
+                    enum:
+                    - HadClients
+                    - ServiceExposed
+                    - NoNetworkPolicy
+                    nullable: true
+                    type: string
+                type: object
               conditions:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.
-                  Only while they apply: `WritesLost`, `HistoryShort`, `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`,
+                  Only while they apply: `OpenToAll`, `WritesLost`, `HistoryShort`, `MemoryPressure`,
+                  `MemoryUnlimited`, `UpdateFailing`,
                   `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
                   `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
                   `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
@@ -9043,6 +9106,13 @@ spec:
                     - AcceptBoth
                     - TlsOnly
                     type: string
+                  retired:
+                    description: |-
+                      Those of the last CAs that were given up. An older copy of a Secret does not bring them
+                      back.
+                    items:
+                      type: string
+                    type: array
                   servers:
                     default: Plain
                     description: |-

@@ -42,6 +42,7 @@ known:
 - admin.shed.enabled
 - admin.snapshot.enabled
 - allowSaslFailedClients
+- apacheSessionPasswords
 - audit.enable
 - audit.file
 - audit.format
@@ -166,6 +167,7 @@ known:
 - quorumListenOnAllIPs
 - readonlymode.enabled
 - reconfigEnabled
+- ruok.holdMs
 - sasl.bindSessions
 - sasl.serverconfig
 - secureClientPort

@@ -16,6 +16,14 @@ metadata:
     zookeeper.ensemble.dev/ensemble: demo
     zookeeper.ensemble.dev/id: '1'
     zookeeper.ensemble.dev/role: voter
+    zookeeper.ensemble.dev/s0: '1'
+    zookeeper.ensemble.dev/s1: '1'
+    zookeeper.ensemble.dev/s2: '1'
+    zookeeper.ensemble.dev/s3: '1'
+    zookeeper.ensemble.dev/s4: '1'
+    zookeeper.ensemble.dev/s5: '1'
+    zookeeper.ensemble.dev/s6: '1'
+    zookeeper.ensemble.dev/s7: '1'
   name: demo-1
   namespace: prod
   ownerReferences:

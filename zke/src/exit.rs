@@ -87,7 +87,7 @@ fn of_backup(error: &node_backup::Error) -> (Exit, &'static str) {
         _ if error.is_forbidden() => (Exit::Denied, " (--super), and check the password"),
         _ if error.is_damage() => (Exit::Failed, ". `check` names the last good zxid"),
         Error::Occupied { .. } => (Exit::Conflict, " (--set-aside)"),
-        Error::Stranger { .. } | Error::Alive { .. } => (Exit::Conflict, ""),
+        Error::Undecided { .. } | Error::Outdated { .. } => (Exit::Conflict, ""),
         _ => (Exit::Failed, ""),
     }
 }

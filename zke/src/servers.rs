@@ -235,17 +235,21 @@ impl Servers {
 
     /// Connects to one of the names that [`Ensemble::servers`] gives.
     pub(crate) async fn only(&self, server: &str) -> Result<Client> {
+        let only = vec![self.endpoint(server)?];
+        Ok(self.builder()?.single_connection().connect_to(only).await?)
+    }
+
+    fn endpoint(&self, server: &str) -> Result<Endpoint> {
         let (given, address) = server.split_once(AT).unwrap_or((server, server));
         let endpoint = self
             .secured()?
             .into_iter()
             .find(|it| it.address == given)
             .expect("it was listed");
-        let only = vec![Endpoint {
+        Ok(Endpoint {
             address: address.into(),
             ..endpoint
-        }];
-        Ok(self.builder()?.single_connection().connect_to(only).await?)
+        })
     }
 }
 
@@ -261,9 +265,13 @@ impl Ensemble for Servers {
 
     fn connect<'a>(&'a self, server: &'a str) -> BoxFuture<'a, Result<Member, node_backup::Error>> {
         let explain = |error| node_backup::Error::ensemble(format!("{error:#}"));
-        self.only(server)
-            .map(move |member| member.map(Member::from).map_err(explain))
-            .boxed()
+        let way = self.builder().and_then(|it| Ok((it, self.endpoint(server)?)));
+        let way = way.map_err(explain);
+        async move {
+            let (builder, endpoint) = way?;
+            Member::connect(builder, endpoint).await
+        }
+        .boxed()
     }
 }
 

@@ -233,13 +233,11 @@ fn a_time_in_an_abandoned_history_is_refused() {
     drill.ok(&format!("zke -s {backup} seed --into data --token one"));
     drill.start("");
     drill.ok(&format!("zke set /app drill; ln -s {backup} backup"));
-    assert_eq!(drill.run("zke --super backup --to backup").0, 5);
-    Shipping::start(&drill, "").wait(|it| {
-        let waits = |text: &String| text.starts_with("another ensemble ships to");
-        it.last_error.as_ref().is_some_and(waits) && it.complete_until.is_none()
-    });
-    drill.ok("zke --super backup --to backup --abandon 1");
-    let during = drill.json(&format!("zke -s {backup} check -o json"))["until"].clone();
+    drill.ok("zke --super backup --to backup");
+    production.ok("zke set /app before; zke --super backup --to backup");
+    let (code, said) = production.run("zke -s backup get /app");
+    assert!(code == 5 && said.contains("Choose one"), "{said}");
+    let during = drill.json(&format!("zke -s {backup}/history.000002 check -o json"))["until"].clone();
     production.ok("zke set /app real; zke --super backup --to backup --abandon 2");
     for command in ["get /app", "seed --into new --token one"] {
         let (code, said) = production.run(&format!("zke -s backup --at {during} {command}"));

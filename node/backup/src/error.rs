@@ -3,8 +3,9 @@
 use std::fmt::Display;
 use std::path::PathBuf;
 
-use node_core::zxid::Zxid;
 use node_storage::StorageError;
+
+use crate::format::folder_name;
 
 /// The reason why a source cannot be read, or a backup or a seed cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -47,19 +48,18 @@ pub enum Error {
         what: String,
     },
     #[error(
-        "the ensemble, which is at {found}, does not continue the backup in {place}, which is at {last}: {what}. Nothing is shipped. If this ensemble has the right data, stop any other that ships there, and abandon history {history} (backup.abandonHistory, or --abandon). If the backup has the right data, restore it. To keep both, ship to another place"
+        "{place} has the histories {open:?} of different ensembles, such as an original and its copy. Choose one: `zke check` describes them. Then set restore.history, or add its folder to the URL, like {place}/{}",
+        folder_name(open[0])
     )]
-    Stranger {
-        place: String,
-        history: u32,
-        last: Zxid,
-        found: Zxid,
-        what: &'static str,
-    },
+    Undecided { place: String, open: Vec<u32> },
     #[error(
-        "another ensemble ships to {place}, so this one waits and writes nothing there. If the other one is gone, shipping begins by itself within minutes, or at once if you abandon history {history} (backup.abandonHistory, or --abandon). If this one is a drill or a copy, turn its backup off, or ship to another place"
+        "history {chosen} of {place} is outdated: history {later} began after its end. To restore that, remove the choice from spec.restore. To go back to {chosen} all the same, abandon history {later} (backup.abandonHistory, or --abandon)"
     )]
-    Alive { place: String, history: u32 },
+    Outdated {
+        place: String,
+        chosen: u32,
+        later: u32,
+    },
     #[error("{} has data already. Choose an empty directory, or have the data set aside", dir.display())]
     Occupied { dir: PathBuf },
     #[error("the work was stopped before its end")]

@@ -1,5 +1,8 @@
 //! The names and contents of a backup's objects (docs/reference/backup.md). No I/O.
 
+use std::collections::BTreeSet;
+use std::num::ParseIntError;
+
 use bytes::{Buf, Bytes};
 use jiff::Timestamp;
 use node_core::zxid::Zxid;
@@ -67,7 +70,7 @@ pub(crate) fn folder_number(name: &str) -> Option<u32> {
 pub enum Origin {
     /// There was no backup.
     First,
-    /// The ensemble was restored or replaced.
+    /// The ensemble was restored, copied or replaced, or a history was abandoned.
     Fork,
     /// No member had the next transaction any more.
     Gap,
@@ -76,11 +79,37 @@ pub enum Origin {
 }
 
 /// The content of `history.json`.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Beginning {
     pub(crate) origin: Origin,
     /// The last transaction of the first snapshot.
     pub(crate) first: Mark,
+    /// The id of its ensemble, if that has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ensemble: Option<Id>,
+    /// The earlier histories that had ended when it began, or have ended by that. `None` in
+    /// backups of formats 1 to 5, where it means all.
+    #[serde(default)]
+    pub(crate) ends: Option<BTreeSet<u32>>,
+}
+
+/// The id of an ensemble, as text like a zxid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub(crate) struct Id(pub(crate) u64);
+
+impl From<Id> for String {
+    fn from(id: Id) -> Self {
+        format!("{:#x}", id.0)
+    }
+}
+
+impl TryFrom<String> for Id {
+    type Error = ParseIntError;
+
+    fn try_from(text: String) -> std::result::Result<Self, ParseIntError> {
+        u64::from_str_radix(text.trim_start_matches("0x"), 16).map(Self)
+    }
 }
 
 /// The content of `head.json`: the chain reaches at least this far. Nothing else would show the
@@ -94,16 +123,9 @@ pub(crate) struct Head {
     pub(crate) segment: Zxid,
     /// The chain has every write that was acknowledged before this time.
     pub(crate) until: Timestamp,
-    /// `None` in backups of format 1.
+    /// The id of its ensemble, which may have got one after the history began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) lease: Option<Lease>,
-}
-
-/// A shipper's sign of life. No other ensemble begins a history while it lasts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Lease {
-    pub(crate) owner: u32,
-    pub(crate) ends: Timestamp,
+    pub(crate) ensemble: Option<Id>,
 }
 
 impl Head {
@@ -113,7 +135,7 @@ impl Head {
             last: first,
             segment: first.zxid,
             until: first.time,
-            lease: None,
+            ensemble: None,
         }
     }
 }

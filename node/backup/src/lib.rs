@@ -23,6 +23,7 @@ mod cloud;
 mod folder;
 mod format;
 mod stored;
+mod timelines;
 
 mod source;
 

@@ -10,7 +10,6 @@ use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
 use node_core::proto::client::{LogPart, LogStart, Request, Response, SnapshotPart};
 use node_core::proto::code::ErrorCode;
-use node_core::proto::data::Stat;
 use node_core::replica::Replica;
 use node_core::zxid::Zxid;
 use node_storage::snapshot::SnapshotTrailer;
@@ -23,7 +22,11 @@ use crate::work::{Work, prefetch, wait};
 /// A session of the superuser with a server. Make one from a client that has no chroot, and read
 /// one snapshot at a time.
 #[derive(Clone)]
-pub struct Member(Arc<dyn Fn(Request) -> BoxFuture<'static, Result<Answer>> + Send + Sync>);
+pub struct Member {
+    request: Arc<dyn Fn(Request) -> BoxFuture<'static, Result<Answer>> + Send + Sync>,
+    /// The id of its ensemble. A standalone server has none.
+    pub ensemble: Option<u64>,
+}
 
 /// A server's answer to a request.
 pub type Answer = std::result::Result<Response, ErrorCode>;
@@ -35,21 +38,16 @@ impl Member {
     pub fn new<F: Future<Output = Result<Answer>> + Send + 'static>(
         request: impl Fn(Request) -> F + Send + Sync + 'static,
     ) -> Self {
-        Self(Arc::new(move |asked| request(asked).boxed()))
+        Self {
+            request: Arc::new(move |asked| request(asked).boxed()),
+            ensemble: None,
+        }
     }
 
     /// Waits until the server has every write that was acknowledged so far.
     pub(crate) async fn sync(&self) -> Result<()> {
         match self.ask(Request::Sync { path: "/".into() }).await? {
             Ok(_) => Ok(()),
-            other => Err(refused(other)),
-        }
-    }
-
-    pub(crate) async fn stat(&self, path: String) -> Result<Option<Stat>> {
-        match self.ask(Request::Exists { path, watch: false }).await? {
-            Ok(Response::Stat(stat)) => Ok(Some(stat)),
-            Err(ErrorCode::NO_NODE) => Ok(None),
             other => Err(refused(other)),
         }
     }
@@ -130,11 +128,11 @@ impl Member {
 
     /// Ends the session if the server answers. Otherwise it expires by itself.
     pub(crate) async fn close(&self) {
-        drop(tokio::time::timeout(Duration::from_secs(2), self.0(Request::CloseSession)).await);
+        drop(tokio::time::timeout(Duration::from_secs(2), (self.request)(Request::CloseSession)).await);
     }
 
     async fn ask(&self, request: Request) -> Result<Answer> {
-        let answer = tokio::time::timeout(TIME_LIMIT, self.0(request)).await;
+        let answer = tokio::time::timeout(TIME_LIMIT, (self.request)(request)).await;
         answer.map_err(|_| {
             Error::ensemble(format!("the server has not answered for {TIME_LIMIT:?}"))
         })?

@@ -1,8 +1,12 @@
 //! Reaches members with the client.
 
+use std::time::Duration;
+
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use node_client::{Builder, Client};
+use node_client::{Builder, Client, Endpoint};
+use tokio::time::timeout;
+use zoo::answers::Srvr;
 
 use crate::error::{Error, Result};
 use crate::member::Member;
@@ -22,8 +26,24 @@ impl Ensemble for Servers {
     }
 
     fn connect<'a>(&'a self, server: &'a str) -> BoxFuture<'a, Result<Member>> {
-        let client = self.builder.clone().single_connection().connect(server);
-        async { client.await.map(Member::from).map_err(Error::ensemble) }.boxed()
+        let endpoint = Endpoint {
+            address: server.to_owned(),
+            tls: None,
+        };
+        Member::connect(self.builder.clone(), endpoint).boxed()
+    }
+}
+
+impl Member {
+    /// Opens a session with this server alone, and asks for the id of its ensemble.
+    pub async fn connect(builder: Builder, server: Endpoint) -> Result<Self> {
+        let server = builder.secure(server);
+        let client = builder.single_connection().connect_to(vec![server.clone()]);
+        let mut member = Self::from(client.await.map_err(Error::ensemble)?);
+        let answer = timeout(WORD_TIME, server.four_letter_word("srvr", WORD_BYTES)).await;
+        let answer = answer.map_err(Error::ensemble)?.map_err(Error::ensemble)?;
+        member.ensemble = Srvr(&answer).ensemble();
+        Ok(member)
     }
 }
 
@@ -37,3 +57,6 @@ impl From<Client> for Member {
         })
     }
 }
+
+const WORD_TIME: Duration = Duration::from_secs(5);
+const WORD_BYTES: usize = 64 << 10;

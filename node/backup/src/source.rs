@@ -21,6 +21,7 @@ use crate::member::{Live, Member};
 use crate::record::Point;
 use crate::single::Single;
 use crate::stored::Stored;
+use crate::timelines::{Timeline, Timelines};
 use crate::work::{Progress, Step, Work, wait};
 
 /// A place that has snapshots and transactions.
@@ -29,7 +30,7 @@ pub enum Source {
     /// The files of a server, or one snapshot file. The end of its log may not be committed.
     Directory(Directory),
     /// A backup. Without the number of a history, a point belongs to the newest one that began
-    /// before it.
+    /// before it, and only one may be open.
     Backup(Bucket, Option<u32>),
     /// A running ensemble, as far back as the server's files reach.
     Ensemble(Member),
@@ -124,6 +125,39 @@ impl Source {
                 .collect())
         })
         .await
+    }
+
+    /// The numbers of the histories of a backup that have not ended.
+    pub async fn open_histories(&self) -> Result<Vec<u32>> {
+        Ok(match self {
+            Self::Backup(bucket, None) => Timelines::read(bucket).await?.open_numbers(),
+            Self::Backup(_, Some(_)) | Self::Directory(_) | Self::Ensemble(_) => Vec::new(),
+        })
+    }
+
+    /// Fails if this names a history of a backup, and an open one has begun after its end. That is
+    /// so once it was restored, and the choice is then a leftover, unless the later one is
+    /// `abandoned`.
+    pub async fn ensure_not_outdated(&self, abandoned: Option<u32>) -> Result<()> {
+        let Self::Backup(bucket, Some(chosen)) = self else {
+            return Ok(());
+        };
+        let timelines = Timelines::read(bucket).await?;
+        let head = Folder::new(bucket, *chosen).note::<Head>(Object::Head).await;
+        let end = Error::sift(head, &mut Vec::new())?.map(|it| it.until);
+        let is_later = |it: &&Timeline| {
+            let began = it.beginning.as_ref().map(|it| it.first.time);
+            let has_ended = timelines.ended.contains(chosen);
+            it.folder.number > *chosen && (has_ended || began.is_none() || began > end)
+        };
+        match timelines.open().rfind(is_later).map(|it| it.folder.number) {
+            Some(later) if Some(later) != abandoned => Err(Error::Outdated {
+                place: bucket.url().to_owned(),
+                chosen: *chosen,
+                later,
+            }),
+            _ => Ok(()),
+        }
     }
 
     /// The transactions after a point, or from the oldest snapshot on if that is later. So
@@ -240,7 +274,15 @@ impl Source {
 
     /// The history to which a point belongs, and the later ones.
     pub(crate) fn parts_from(&self, cx: &Work, point: Point) -> Result<Vec<Part>> {
-        let mut parts = self.parts(cx)?;
+        let (mut parts, source) = (self.parts(cx)?, self.clone());
+        if let Self::Backup(bucket, None) = self
+            && parts.len() > 1
+            && let open = wait(async move { source.open_histories().await })?
+            && open.len() > 1
+        {
+            let place = bucket.url().to_owned();
+            return Err(Error::Undecided { place, open });
+        }
         if point == Point::Latest {
             return Ok(parts.split_off(parts.len() - 1));
         }

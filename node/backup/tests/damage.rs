@@ -82,12 +82,12 @@ async fn each_object_is_removed_or_damaged_in_turn() {
                     "{name}: {found}"
                 );
             }
-            // No damage lets an empty ensemble in, and the right one heals it.
-            let stranger = store.shipper(&Model::empty()).ship(model.now()).await;
-            assert!(
-                matches!(stranger, Err(Error::Stranger { .. })),
-                "{name}: {stranger:?}"
-            );
+            // No damage lets an empty ensemble pass for the right one, which heals it.
+            let invaded = Store::of(store.objects().await).await;
+            let stranger = invaded.shipper(&Model::empty());
+            stranger.ship(model.now()).await.unwrap();
+            let latest = read(&invaded.source(), Point::Latest).await;
+            assert!(matches!(latest, Err(Error::Undecided { .. })), "{name}");
             let healed = store.shipper(&model).back_up(model.now()).await;
             assert!(healed.err().is_none_or(|error| error.is_damage()), "{name}");
             assert_eq!(

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use node_backup::{Error, Origin, Point, Progress, ShipOptions};
+use node_backup::{Error, Origin, Point, Progress, ShipOptions, Source};
 use node_core::proto::data::Acl;
 
 use crate::model::{Model, create, read};
@@ -86,11 +86,10 @@ async fn another_record_at_the_same_zxid_is_a_fork() {
     let last = new.work(3);
     store.shipper(&new).ship(new.now()).await.unwrap();
     assert_eq!(store.origins().await, [Origin::First, Origin::Fork]);
-    new.is_in(&store.source(), last).await;
-    assert!(matches!(
-        store.shipper(&old).ship(old.now()).await,
-        Err(Error::Stranger { .. })
-    ));
+    new.is_in(&Source::Backup(store.bucket(), Some(2)), last).await;
+    old.work(1);
+    store.shipper(&old).ship(old.now()).await.unwrap();
+    old.is_in(&Source::Backup(store.bucket(), Some(1)), old.last()).await;
 }
 
 #[tokio::test]
@@ -104,19 +103,18 @@ async fn a_new_ensemble_neither_buries_nor_expires_a_backup() {
     new.pass(1000);
     new.write(create("/app", false, Acl::open(), 1));
     // It is behind, then it overtakes the backup, and then it looks like a gap.
+    new.0.lock().is_back = true;
     for _ in 0..3 {
-        assert!(matches!(
-            shipper.back_up(new.now()).await,
-            Err(Error::Stranger { history: 1, .. })
-        ));
-        let last = new.last();
-        new.0.lock().oldest = [last; 2];
+        shipper.back_up(new.now()).await.unwrap();
+        assert!(store.source().open_histories().await.unwrap().contains(&1));
         new.elect(1);
-        new.work(1);
+        let last = new.work(2);
+        new.0.lock().oldest = [last; 2];
     }
-    assert_eq!(store.objects().await, objects);
+    let after = store.objects().await;
+    assert!(objects.iter().all(|(name, it)| after.get(name) == Some(it)));
     let approval = ShipOptions {
-        abandon: Some(1),
+        abandon: vec![1],
         ..keeping(1)
     };
     store
@@ -125,12 +123,9 @@ async fn a_new_ensemble_neither_buries_nor_expires_a_backup() {
         .await
         .unwrap();
     new.is_in(&store.source(), new.last()).await;
-    assert_eq!(
-        read(&store.source(), Point::Zxid(old.last()))
-            .await
-            .unwrap(),
-        old.tree(old.last())
-    );
+    let abandoned = Source::Backup(store.bucket(), Some(1));
+    let tree = read(&abandoned, Point::Latest).await.unwrap();
+    assert_eq!(tree, old.tree(old.last()));
 }
 
 #[tokio::test]

@@ -33,6 +33,8 @@ pub(crate) struct State {
     pub(crate) is_back: bool,
     /// The rest of the last snapshot. `None` before the first one.
     pub(crate) unsent: Option<Bytes>,
+    /// The id of the ensemble.
+    pub(crate) id: Option<u64>,
     now: Timestamp,
     next: Zxid,
 }
@@ -56,6 +58,7 @@ impl Model {
             oldest: [Zxid::ZERO; 2],
             is_back: false,
             unsent: None,
+            id: Some(fastrand::u64(..)),
             now: "2020-01-01T00:00:00Z".parse().unwrap(),
             next: Zxid::new(Epoch(1), 1),
         })));
@@ -116,6 +119,9 @@ impl Model {
         let first = copy.work(1);
         let mut state = copy.0.lock();
         (state.oldest, state.is_back) = ([first; 2], true);
+        if epochs < 1000 {
+            state.id = self.0.lock().id;
+        }
         drop(state);
         copy
     }
@@ -182,13 +188,6 @@ impl State {
         let (oldest, newest) = (self.oldest[member], self.replica.last_zxid());
         Ok(match request {
             Request::Sync { path } => Response::Path(path),
-            Request::Exists { path, .. } => Response::Stat(
-                self.replica
-                    .tree()
-                    .get(&path)
-                    .ok_or(ErrorCode::NO_NODE)?
-                    .stat(),
-            ),
             Request::ReadSnapshot {
                 not_after: SnapshotPart::NOW,
                 offset,
@@ -240,8 +239,13 @@ impl Ensemble for Model {
         let state = self.0.clone();
         let is_back = server == "down" && state.lock().is_back;
         let server = if is_back { "0" } else { server };
-        let member =
-            |index| Member::new(move |request| ready(Ok(state.lock().answer(index, request))));
+        let id = state.lock().id;
+        let member = |index| {
+            let mut member =
+                Member::new(move |request| ready(Ok(state.lock().answer(index, request))));
+            member.ensemble = id;
+            member
+        };
         ready(server.parse().map(member).map_err(Error::ensemble)).boxed()
     }
 }

@@ -1,100 +1,119 @@
-//! Nothing takes over a backup that is alive.
+//! No copy locks the original out of its backup, or passes for it.
 
-use std::time::Duration;
+use node_backup::{Error, Origin, Point, ShipOptions, Source};
 
-use node_backup::{Error, Origin, ShipOptions};
-
-use crate::model::Model;
+use crate::model::{Model, read};
 use crate::store::Store;
 
 /// A seed, and a copy of the volumes that has purged its older logs.
 const COPIES: [i64; 2] = [1000, 1];
 
+fn abandoning(history: u32) -> ShipOptions {
+    ShipOptions {
+        abandon: vec![history],
+        ..ShipOptions::default()
+    }
+}
+
+fn named(store: &Store, history: u32) -> Source {
+    Source::Backup(store.bucket(), Some(history))
+}
+
+async fn choices(store: &Store) -> Vec<u32> {
+    match read(&store.source(), Point::Latest).await {
+        Err(Error::Undecided { open, .. }) => open,
+        other => panic!("{other:?}"),
+    }
+}
+
 #[tokio::test]
-async fn a_drill_waits_and_writes_nothing_while_production_is_busy_or_idle() {
+async fn both_go_on_whoever_comes_first_and_a_restore_must_choose() {
     for epochs in COPIES {
         let (production, store) = (Model::new(), Store::default());
-        let (first, mut now) = (production.last(), production.now());
-        let mut shipper = store.shipper(&production);
-        shipper.back_up(now).await.unwrap();
-        let drill = store.shipper(&production.copy(epochs));
-        for round in 0..200 {
-            now += Duration::from_secs(5);
-            match round {
-                0..10 => _ = production.work(1),
-                // The shipper restarts, a minute after its last head.
-                100..116 => shipper = store.shipper(&production),
-                150 if epochs > 1 => {
-                    production.elect(3);
-                    production.work(1);
-                }
-                _ => {}
-            }
-            if !(100..116).contains(&round) {
-                shipper.ship(now).await.unwrap();
-            }
-            let (before, listings) = (store.objects().await, store.faults.lock().listings);
-            let waited = drill.ship(now).await;
-            assert!(
-                matches!(waited, Err(Error::Alive { history: 1, .. })),
-                "{epochs}, {round}: {waited:?}"
-            );
-            assert_eq!(store.objects().await, before);
-            assert!(round == 0 || store.faults.lock().listings == listings);
-        }
-        assert!(drill.state().borrow().is_waiting);
-        assert_eq!(store.origins().await, [Origin::First]);
-        production.is_in(&store.source(), first).await;
-    }
-}
-
-#[tokio::test]
-async fn a_restore_goes_on_once_the_head_is_stale_and_the_loser_is_told_why() {
-    for (interval, wait) in [(5, 150), (600, 690)] {
-        let (old, store) = (Model::new(), Store::default());
-        let options = ShipOptions {
-            interval: Duration::from_secs(interval),
-            ..ShipOptions::default()
+        let back_up = async |model: &Model| {
+            let shipper = store.shipper(model);
+            shipper.back_up(model.now()).await.unwrap();
+            shipper.state().borrow().clone()
         };
-        let (loser, died) = (store.shipper_with(&old, options), old.now());
-        loser.back_up(died).await.unwrap();
-        let heir = store.shipper(&old.copy(1000));
-        let early = heir.ship(died + Duration::from_secs(wait - 1)).await;
-        assert!(matches!(early, Err(Error::Alive { .. })), "{early:?}");
-        let later = died + Duration::from_secs(wait + 60);
-        heir.ship(later).await.unwrap();
-        assert_eq!(store.origins().await, [Origin::First, Origin::Fork]);
-        let told = loser.ship(later).await.unwrap_err().to_string();
-        assert!(
-            told.contains("was restored from the backup, and has taken it over"),
-            "{told}"
-        );
+        back_up(&production).await;
+        let copy = production.copy(epochs);
+        for _ in 0..3 {
+            for model in [&copy, &production] {
+                model.pass(24);
+                model.work(2);
+                let warning = back_up(model).await.warning.unwrap();
+                assert!(warning.contains("is another's"), "{warning}");
+            }
+            assert_eq!(choices(&store).await.len(), 2);
+        }
+        let (own, other) = (back_up(&production).await, back_up(&copy).await);
+        let (own, other) = (own.history.unwrap(), other.history.unwrap());
+        let tree = production.tree(production.last());
+        assert_eq!(read(&named(&store, own), Point::Latest).await.unwrap(), tree);
+
+        let shipper = store.shipper_with(&production, abandoning(other));
+        for _ in 0..2 {
+            shipper.back_up(production.now()).await.unwrap();
+        }
+        assert_eq!(shipper.state().borrow().warning, None);
+        assert_eq!(read(&store.source(), Point::Latest).await.unwrap(), tree);
     }
 }
 
 #[tokio::test]
-async fn an_ensemble_does_not_wait_for_itself() {
-    let owned_by = |name: &str| ShipOptions {
-        owner: Some(name.into()),
+async fn a_clone_that_is_ahead_of_a_quiet_original_does_not_pass_for_it() {
+    let (production, store) = (Model::new(), Store::default());
+    let shipper = store.shipper(&production);
+    shipper.back_up(production.now()).await.unwrap();
+    let (clone, before) = (production.copy(1000), store.objects().await);
+    clone.pass(1000);
+    let options = ShipOptions {
+        keep: Some(std::time::Duration::ZERO),
         ..ShipOptions::default()
     };
-    let (model, store) = (Model::new(), Store::default());
-    let before = store.shipper_with(&model, owned_by("a"));
-    before.ship(model.now()).await.unwrap();
-    let recovered = model.copy(1000);
-    let other = store.shipper_with(&recovered, owned_by("b"));
-    assert!(matches!(
-        other.ship(model.now()).await,
-        Err(Error::Alive { .. })
-    ));
-    let same = store.shipper_with(&recovered, owned_by("a"));
-    same.ship(model.now()).await.unwrap();
+    let shipper = store.shipper_with(&clone, options);
+    shipper.back_up(clone.now()).await.unwrap();
+    assert_eq!(choices(&store).await, [1, 2]);
+    let after = store.objects().await;
+    assert!(before.iter().all(|(name, it)| after.get(name) == Some(it)));
+}
 
-    // A shipper that runs on needs no name.
-    let (store, again) = (Store::default(), model.copy(1000));
-    let shipper = store.shipper(&model);
-    shipper.ship(model.now()).await.unwrap();
-    std::mem::swap(&mut *model.0.lock(), &mut *again.0.lock());
-    shipper.ship(model.now()).await.unwrap();
-    assert_eq!(store.origins().await, [Origin::First, Origin::Fork]);
+#[tokio::test]
+async fn an_original_that_was_abandoned_by_mistake_is_back_after_one_round() {
+    let (production, store) = (Model::new(), Store::default());
+    let shipper = store.shipper(&production);
+    shipper.back_up(production.now()).await.unwrap();
+    let clone = production.copy(1000);
+    let heir = store.shipper_with(&clone, abandoning(1));
+    heir.ship(clone.now()).await.unwrap();
+    clone.is_in(&store.source(), clone.last()).await;
+    for _ in 0..2 {
+        shipper.ship(production.now()).await.unwrap();
+        heir.ship(clone.now()).await.unwrap();
+    }
+    assert_eq!(choices(&store).await, [2, 3]);
+    let origins = [Origin::First, Origin::Fork, Origin::Fork];
+    assert_eq!(store.origins().await, origins);
+}
+
+#[tokio::test]
+async fn a_chosen_history_counts_once() {
+    let (production, store) = (Model::new(), Store::default());
+    let shipper = store.shipper(&production);
+    shipper.back_up(production.now()).await.unwrap();
+    let clone = production.copy(1000);
+    store.shipper(&clone).ship(clone.now()).await.unwrap();
+    production.pass(1);
+    production.work(1);
+    shipper.ship(production.now()).await.unwrap();
+    let chosen = named(&store, 1);
+    chosen.ensure_not_outdated(None).await.unwrap();
+
+    let heir = production.copy(2000);
+    heir.pass(2);
+    heir.work(1);
+    store.shipper(&heir).ship(heir.now()).await.unwrap();
+    let again = chosen.ensure_not_outdated(None).await;
+    assert!(matches!(again, Err(Error::Outdated { later: 3, .. })));
+    chosen.ensure_not_outdated(Some(3)).await.unwrap();
 }

@@ -147,15 +147,20 @@ impl Builder {
         })
     }
 
+    /// Gives a server without TLS settings the builder's.
+    #[must_use]
+    pub fn secure(&self, server: Endpoint) -> Endpoint {
+        let tls = server.tls.or_else(|| self.tls.clone());
+        Endpoint { tls, ..server }
+    }
+
     /// Opens a session with the first of `servers` that grants one. Those without TLS settings get
     /// the builder's.
-    pub async fn connect_to(self, mut servers: Vec<Endpoint>) -> Result<Client, Error> {
+    pub async fn connect_to(self, servers: Vec<Endpoint>) -> Result<Client, Error> {
         if servers.is_empty() {
             return Err(Error::Invalid("the list of servers is empty".into()));
         }
-        for server in servers.iter_mut().filter(|it| it.tls.is_none()) {
-            server.tls.clone_from(&self.tls);
-        }
+        let servers = Vec::from_iter(servers.into_iter().map(|it| self.secure(it)));
         let addresses: Vec<String> = servers.iter().map(|it| it.address.clone()).collect();
         let (sender, commands) = mpsc::unbounded_channel();
         let mut task = Task {

@@ -50,11 +50,10 @@ impl Process {
         &mut self,
         program: &Path,
         args: &[String],
-        variable: Option<(&str, &String)>,
         log: &Path,
     ) -> Result<(), BackendError> {
         let mut command = launcher("launch-task", program)?;
-        command.arg("--").args(args).envs(variable);
+        command.arg("--").args(args);
         self.spawn(program, command, log, TASK_STOP_TIMEOUT)
     }
 

@@ -11,7 +11,7 @@ use crate::server;
 use operator_model::membership::ServerId;
 use operator_model::plan::wants_shipper;
 use operator_model::stage::Clients;
-use operator_model::wanted::backup::{OWNER, SeedPlace, ShipPlace};
+use operator_model::wanted::backup::{SeedPlace, ShipPlace};
 use operator_model::wanted::desired::hash_of;
 use operator_model::wanted::valid_spec::ValidSpec;
 use operator_reconcile::backend::BackendError;
@@ -32,8 +32,6 @@ pub(crate) struct Tasks {
 pub(crate) struct Run {
     process: Process,
     log: PathBuf,
-    /// The value of [`OWNER`].
-    owner: Option<String>,
     /// The arguments that it should have; `None` if it should not run.
     wanted: Option<Vec<String>>,
     /// The arguments that it was started with; `None` after it was stopped.
@@ -77,10 +75,6 @@ impl Tasks {
         match task {
             _ if spec.paused => {}
             Task::Absent => {
-                // Only this folder has the password. A new one may get it later, and has nothing to
-                // ship until then.
-                let password = fs::read(dir.path().join("super-password")).ok();
-                self.shipper.owner = password.as_ref().map(hash_of);
                 if let Err(error) = self.shipper.start() {
                     task = Task::Failing(error.to_string());
                 }
@@ -107,7 +101,6 @@ impl Run {
             self.process.start_task(
                 &zke,
                 args,
-                self.owner.as_ref().map(|it| (OWNER, it)),
                 &self.log,
             )?;
             (self.args, self.end) = (Some(args.clone()), None);
@@ -151,7 +144,7 @@ fn ship_args(
     let hosts = voters.filter_map(|id| Some(observed.members.get(&id)?.address.client()));
     let (hosts, dir) = (Vec::from_iter(hosts).join(","), dir.path().display());
     let tls = (spec.tls.stage.clients != Clients::Plain).then(|| format!("{dir}/tls/client"));
-    Some(backup.ship_args(&ShipPlace {
+    Some(backup.ship_args(observed.recovery.record.as_ref(), &ShipPlace {
         // Without members it only looks into the bucket. Its own address is sure to lead to no
         // other ensemble.
         hosts: if hosts.is_empty() { listen } else { &hosts },
@@ -176,7 +169,7 @@ fn seed_args(dir: &Dir, spec: &ValidSpec, observed: &Observed) -> Option<Vec<Str
         zoo_cfg: zoo_cfg.to_str()?,
         address: &observed.members.get(&id)?.address,
     };
-    Some(spec.source(record)?.seed_args(record, &place))
+    Some(spec.source(record)?.seed_args(spec.backup.as_ref(), record, &place))
 }
 
 /// The folder in `DIR` that stands for `backup.volume`.

@@ -48,6 +48,11 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
                 .try_for_each(output::line)?;
         }
     }
+    if let open @ [_, _, ..] = &source.open_histories().await?[..] {
+        output::warn(format!(
+            "the histories {open:?} are of different ensembles, so a restore must name one"
+        ));
+    }
     ensure!(
         is_whole,
         Exit::Different.because("the source is damaged or incomplete")

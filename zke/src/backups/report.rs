@@ -37,16 +37,6 @@ struct Facts {
 impl Facts {
     fn state(&self) -> Shipper {
         let (shipped, found) = (self.shipped.borrow().clone(), self.found.borrow().clone());
-        if shipped.history.is_none() && shipped.is_waiting {
-            // The bucket's times are another ensemble's. The operator shows an error of a proof at
-            // once.
-            return Shipper {
-                complete_until: None,
-                proof_error: shipped.last_error.clone(),
-                last_error: shipped.last_error,
-                ..found
-            };
-        }
         if shipped.history.is_none() {
             return Shipper {
                 last_error: found.last_error.or(shipped.last_error),
@@ -135,7 +125,7 @@ async fn keep_looking(
     while shipped.borrow().history.is_none() {
         let seen = look(&source).await;
         // Listing a whole backup costs money.
-        let pause = if seen.history.is_some() { 600 } else { 5 };
+        let pause = if seen.bucket == Content::HasBackup && seen.last_error.is_none() { 600 } else { 5 };
         found.send_replace(seen);
         tokio::time::sleep(Duration::from_secs(pause)).await;
     }
@@ -149,7 +139,13 @@ async fn look(source: &Source) -> Shipper {
     };
     let all = source.histories().await;
     let oldest = all.iter().flatten().flatten().find_map(|it| it.since);
+    let open = match source.open_histories().await {
+        Ok(open) => open,
+        Err(error) => return with(Content::Unknown, Some(error)),
+    };
     match all.map(|mut all| all.pop().expect("a backup has a history")) {
+        // Any figure might be another ensemble's.
+        Ok(_) if open.len() > 1 => with(Content::HasBackup, None),
         Ok(Ok(newest)) => Shipper {
             history: newest.origin.map(|(number, _)| number),
             last_zxid: Some(newest.last.0.cast_unsigned()),

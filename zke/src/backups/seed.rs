@@ -37,6 +37,12 @@ pub(crate) struct Seed {
     /// Let the server start empty if the bucket has no backup
     #[arg(long)]
     or_empty: bool,
+    /// Refuse a history of a backup after whose end another has begun, as after its restore
+    #[arg(long)]
+    once: bool,
+    /// Do not count this later history
+    #[arg(long, value_name = "HISTORY", requires = "once")]
+    abandon: Option<u32>,
 }
 
 impl Seed {
@@ -60,6 +66,9 @@ impl Seed {
         } else {
             let (source, progress) = (cx.source().await?, Progress::start("opening the source"));
             cx.refuse_chroot()?;
+            if self.once {
+                source.ensure_not_outdated(self.abandon).await?;
+            }
             node_backup::seed(
                 Timestamp::now(),
                 &source,

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{env, fs, io};
+use std::{fs, io};
 
 use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
@@ -27,9 +27,9 @@ pub(crate) struct Backup {
     /// Delete what is not needed to go back this far, like 7d [default: delete nothing]
     #[arg(long, value_name = "DURATION", value_parser = time::duration)]
     keep: Option<Duration>,
-    /// Let an unrelated ensemble begin a new history after the one with this number
+    /// End another ensemble's history, so that a restore takes this one's without asking
     #[arg(long, value_name = "HISTORY")]
-    abandon: Option<u32>,
+    abandon: Vec<u32>,
 }
 
 impl Backup {
@@ -83,10 +83,7 @@ impl Backup {
             bucket,
             ShipOptions {
                 keep: self.keep,
-                abandon: self.abandon,
-                owner: env::var("ZKE_BACKUP_OWNER")
-                    .ok()
-                    .filter(|it| !it.is_empty()),
+                abandon: self.abandon.clone(),
                 ..options
             },
         ))

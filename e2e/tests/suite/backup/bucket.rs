@@ -129,8 +129,7 @@ fn writes_go_on_while_the_bucket_is_away_and_shipping_catches_up() -> Result<()>
 }
 
 #[test]
-fn a_copy_takes_a_living_backup_only_by_force_and_the_loser_is_told_how_to_get_it_back()
--> Result<()> {
+fn a_copy_in_the_same_backup_neither_stops_the_original_nor_passes_for_it() -> Result<()> {
     let _alone = crate::alone("a restored copy ships into the original's backup");
     let (original, dir) = (Ensemble::start(&voters(Kind::Ours, 1))?, TempDir::new()?);
     let (live, folder) = (
@@ -142,19 +141,14 @@ fn a_copy_takes_a_living_backup_only_by_force_and_the_loser_is_told_how_to_get_i
     let shipper = Shipper::start(&live, &folder)?;
     let copy = seeded(&backup, Kind::Ours)?;
     let drill = Zke::superuser(&copy.addresses());
-    let message = drill.attempt(&back_up)?.err().context("no error")?;
-    ensure!(message.contains("another ensemble ships"), "{message}");
+    drill.run(&back_up)?;
     shipper.stop()?;
-    drill.with(&["--abandon", "1"]).run(&back_up)?;
     copy.passed()?;
 
     live.run(&["create", "/later"])?;
-    let message = live.attempt(&back_up)?.err().context("no error")?;
-    println!("{message}");
-    ensure!(message.contains("has taken it over"), "{message}");
-    // A restore would lose `/later`.
-    let (first, _) = message.split_once("restore it").context(message.clone())?;
-    ensure!(first.contains("abandon history 2"), "{message}");
+    live.run(&back_up)?;
+    let message = backup.attempt(&["ls", "/"])?.err().context("no error")?;
+    ensure!(message.contains("Choose one"), "{message}");
     Shipper::start(&live.with(&["--abandon", "2"]), &folder)?.stop()?;
     ensure_same(&served(&original)?, &exported(&backup)?)?;
     original.passed()

@@ -10,10 +10,9 @@ use node_core::proto::client::LogStart;
 use node_core::zxid::Zxid;
 use tokio::time::Instant;
 
-use super::tenure::{IDLE_HEAD, Tenure};
 use crate::error::{Error, Result};
 use crate::folder::Folder;
-use crate::format::{self, Beginning, Head, Mark, Object, Origin, Segment};
+use crate::format::{self, Beginning, Head, Id, Mark, Object, Origin, Segment};
 use crate::member::Member;
 use crate::work::Progress;
 
@@ -44,6 +43,7 @@ impl Chain {
         folder: &Folder,
         member: &Member,
         origin: Origin,
+        ends: BTreeSet<u32>,
     ) -> Result<bool> {
         let (zxid, file) = member.snapshot_now().await?;
         let (_, records) = member.log(zxid).await?;
@@ -58,13 +58,13 @@ impl Chain {
             ))
         })?;
         folder.put_snapshot(progress, zxid, file).await?;
-        folder
-            .bucket
-            .create(
-                &Object::Beginning.name(),
-                format::encode_note(&Beginning { origin, first }),
-            )
-            .await
+        let note = format::encode_note(&Beginning {
+            origin,
+            first,
+            ensemble: member.ensemble.map(Id),
+            ends: Some(ends),
+        });
+        folder.bucket.create(&Object::Beginning.name(), note).await
     }
 
     /// Finds the end of a history, and checks its last segment.
@@ -93,11 +93,10 @@ impl Chain {
     pub(super) async fn extend(
         &mut self,
         now: Timestamp,
-        tenure: Tenure,
         member: &Member,
     ) -> Result<Extended> {
         member.sync().await?;
-        let (mut target, began) = (None, Instant::now());
+        let mut target = None;
         while target.is_none_or(|target| self.head.last.zxid < target) {
             let (part, records) = member.log(self.head.last.zxid).await?;
             let target = *target.get_or_insert(part.newest);
@@ -114,7 +113,7 @@ impl Chain {
                     return Ok(Extended::Stuck(Origin::Gap));
                 }
             };
-            self.head.lease = Some(tenure.lease(now + began.elapsed()));
+            self.head.ensemble = member.ensemble.map(Id).or(self.head.ensemble);
             records.for_each(|record| segment.push(record));
             while segment.last.zxid < target && segment.bytes.len() < self.segment_bytes {
                 let mut records = member.log(segment.last.zxid).await?.1.into_iter();
@@ -222,6 +221,8 @@ const FIRST_BYTES: usize = 1 << 20;
 /// This bounds the shipper's memory, and a single put can carry it.
 const MOST_BYTES: usize = 12 << 20;
 
-/// Segments grow while they take less than this. So the head between them renews its lease in time,
-/// even on a slow link.
+/// The head is renewed this often.
+const IDLE_HEAD: Duration = Duration::from_secs(60);
+
+/// Segments grow while they take less than this, so that a slow link makes steady progress.
 const SEGMENT_TIME: Duration = Duration::from_secs(15);

@@ -2,11 +2,10 @@
 //! keeps nothing on a disk.
 
 mod chain;
-mod lineage;
 mod proof;
 mod retention;
 mod rounds;
-mod tenure;
+mod succession;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,10 +21,10 @@ use crate::error::{Error, Result};
 use crate::folder::Folder;
 use crate::member::Member;
 use crate::stored::Stored;
+use crate::timelines::Timelines;
 use crate::work::Progress;
 pub use rounds::Ensemble;
 use rounds::Rounds;
-use tenure::Tenure;
 
 /// Ships one ensemble into one bucket. Several may run at once.
 pub struct Shipper {
@@ -44,11 +43,9 @@ pub struct ShipOptions {
     pub prove_every: Duration,
     /// How far back a restore can reach, apart from gaps in the backup. By default nothing expires.
     pub keep: Option<Duration>,
-    /// Approval that any ensemble may begin a new history after this one; see [`Error::Stranger`].
-    pub abandon: Option<u32>,
-    /// A name that no copy of the ensemble has. After a restore, a shipper does not wait for an
-    /// earlier one with this name.
-    pub owner: Option<String>,
+    /// Histories that are to end, so that a restore does not ask for a choice between them and
+    /// this ensemble's. They stay readable.
+    pub abandon: Vec<u32>,
     /// The receiver of the progress of snapshots and proofs.
     pub progress: Progress,
 }
@@ -78,10 +75,9 @@ pub struct ShipState {
     pub last_error: Option<String>,
     /// The error of the last proof or its deletions, if they failed.
     pub proof_error: Option<String>,
-    /// Trouble that does not stop shipping: a head that cannot be written, or a recent gap.
+    /// Trouble that does not stop shipping: a head that cannot be written, a recent gap, or the
+    /// open history of another ensemble.
     pub warning: Option<String>,
-    /// True if the last round has met [`Error::Alive`].
-    pub is_waiting: bool,
 }
 
 impl Default for ShipOptions {
@@ -90,8 +86,7 @@ impl Default for ShipOptions {
             interval: Duration::from_secs(5),
             prove_every: Duration::from_hours(1),
             keep: None,
-            abandon: None,
-            owner: None,
+            abandon: Vec::new(),
             progress: Progress::default(),
         }
     }
@@ -100,13 +95,8 @@ impl Default for ShipOptions {
 impl Shipper {
     /// A shipper that has done nothing yet.
     pub fn new(ensemble: Arc<dyn Ensemble>, bucket: Bucket, options: ShipOptions) -> Self {
-        let tenure = Tenure::new(options.owner.as_deref(), options.interval);
-        let rounds = Mutex::new(Rounds::new(
-            bucket.clone(),
-            ensemble,
-            options.abandon,
-            tenure,
-        ));
+        let abandon = options.abandon.clone();
+        let rounds = Mutex::new(Rounds::new(bucket.clone(), ensemble, abandon));
         Self {
             bucket,
             options,
@@ -164,7 +154,6 @@ impl Shipper {
         let shipped = self.round(now).await.map(drop);
         self.state.send_modify(|state| {
             state.errors += u64::from(shipped.is_err());
-            state.is_waiting = matches!(shipped, Err(Error::Alive { .. }));
             state.last_error = shipped.as_ref().err().map(ToString::to_string);
         });
         shipped
@@ -236,10 +225,16 @@ impl Shipper {
             .last_gap
             .clone()
             .filter(|(at, _)| now < *at + GAP_SHOWN);
+        let rival = rounds.rivals.last().map(|other| {
+            format!(
+                "this ensemble ships to history {}, but history {other} is another's, so a restore will ask which to take. If that one is gone, or is a copy that you have stopped, abandon history {other} (backup.abandonHistory, or --abandon)",
+                chain.folder.number
+            )
+        });
         self.state.send_modify(|state| {
             state.history = Some(chain.folder.number);
             state.errors += u64::from(chain.head_error.is_some());
-            state.warning = chain.head_error.clone().or(gap.map(|(_, said)| said));
+            state.warning = chain.head_error.clone().or(gap.map(|(_, said)| said)).or(rival);
             state.last_zxid = Some(chain.head.last.zxid);
             state.complete_until = state.complete_until.max(Some(now));
             state.recorded_until = chain.recorded_until().or(state.recorded_until);
@@ -274,11 +269,12 @@ impl Shipper {
         let proved = proof::prove(at, progress, &folder, snapshot).await;
         self.leave_if_damaged(now, &folder, proved).await?;
         self.state.send_modify(|state| state.proved = Some(now));
+        let own = Timelines::read(&self.bucket).await?.behind(folder.number);
         let expired = match self.options.keep {
-            Some(keep) => proof::expire(now, &self.bucket, keep).await,
+            Some(keep) => proof::expire(now, &own, keep).await,
             None => Ok(()),
         };
-        let oldest = proof::oldest(progress, &self.bucket).await?;
+        let oldest = proof::oldest(progress, own).await?;
         self.state.send_modify(|state| state.oldest = oldest);
         expired
     }

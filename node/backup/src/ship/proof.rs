@@ -8,7 +8,6 @@ use node_core::zxid::Zxid;
 
 use super::retention;
 use crate::archive::{self, Archive};
-use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::folder::Folder;
 use crate::format::Object;
@@ -63,10 +62,10 @@ pub(super) async fn prove(
     Ok(())
 }
 
-/// Deletes what has expired in all histories. A refusal in one does not spare the others.
-pub(super) async fn expire(now: Timestamp, root: &Bucket, keep: Duration) -> Result<()> {
+/// Deletes what has expired in these histories. A refusal in one does not spare the others.
+pub(super) async fn expire(now: Timestamp, folders: &[Folder], keep: Duration) -> Result<()> {
     let mut result = Ok(());
-    for folder in Folder::all(root).await? {
+    for folder in folders {
         let batches = retention::expired(now, keep, &folder.list().await?);
         for batch in batches.unwrap_or_default() {
             let names = batch.into_iter().map(Object::name).collect();
@@ -79,9 +78,8 @@ pub(super) async fn expire(now: Timestamp, root: &Bucket, keep: Duration) -> Res
     result
 }
 
-/// The earliest time that any history can restore.
-pub(super) async fn oldest(progress: &Progress, root: &Bucket) -> Result<Option<Timestamp>> {
-    let folders = Folder::all(root).await?;
+/// The earliest time that any of these histories can restore.
+pub(super) async fn oldest(progress: &Progress, folders: Vec<Folder>) -> Result<Option<Timestamp>> {
     Work::run(progress, move |_| {
         for folder in folders {
             let since = wait(Stored::open(folder)).and_then(|stored| {

@@ -1,6 +1,6 @@
-//! One round of shipping: finds the newest history and a member that continues it, or else begins a
-//! new history.
+//! One round of shipping: finds the open history that a member continues, or else begins a new one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,15 +8,14 @@ use futures::future::BoxFuture;
 use jiff::Timestamp;
 
 use super::chain::{Chain, Extended};
-use super::lineage::{Lineage, is_leap};
-use super::tenure::Tenure;
+use super::succession::{DeadEnd, forerunner};
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::folder::Folder;
-use crate::format::{Head, Mark, Object, Origin};
+use crate::format::{Head, Object, Origin};
 use crate::member::Member;
-use crate::record::Record;
-use crate::work::{Progress, Work};
+use crate::timelines::{Timeline, Timelines};
+use crate::work::Progress;
 
 /// The way to the members of an ensemble.
 pub trait Ensemble: Send + Sync {
@@ -31,8 +30,7 @@ pub trait Ensemble: Send + Sync {
 pub(super) struct Rounds {
     root: Bucket,
     ensemble: Arc<dyn Ensemble>,
-    abandon: Option<u32>,
-    tenure: Tenure,
+    abandon: Vec<u32>,
     pub(super) chain: Option<Chain>,
     pub(super) member: Option<Member>,
     /// A history that must not be continued.
@@ -41,7 +39,11 @@ pub(super) struct Rounds {
     pub(super) gaps: u64,
     /// The time and the report of the last gap.
     pub(super) last_gap: Option<(Timestamp, String)>,
-    /// The newest history that it has shipped into.
+    /// The open histories of other ensembles.
+    pub(super) rivals: Vec<u32>,
+    /// The newest history in the bucket, when it has last looked.
+    newest: u32,
+    /// The last history that it has shipped into.
     known: u32,
     /// True if that has vanished from the bucket, until the shipper has dropped what it knew of it.
     pub(super) has_lost: bool,
@@ -52,77 +54,65 @@ pub(super) struct Rounds {
     absent: usize,
     /// The time since which a gap waits for them.
     stuck_since: Option<Timestamp>,
-    /// The lineage of a history with this end. A refused ensemble must not download the backup in
-    /// each round.
-    lineage: Option<((u32, Option<Mark>), Lineage)>,
 }
 
 impl Rounds {
-    pub(super) fn new(
-        root: Bucket,
-        ensemble: Arc<dyn Ensemble>,
-        abandon: Option<u32>,
-        tenure: Tenure,
-    ) -> Self {
+    pub(super) fn new(root: Bucket, ensemble: Arc<dyn Ensemble>, abandon: Vec<u32>) -> Self {
         Self {
             root,
             ensemble,
             abandon,
-            tenure,
             chain: None,
             member: None,
             damaged: None,
             gaps: 0,
             last_gap: None,
+            rivals: Vec::new(),
+            newest: 0,
             known: 0,
             has_lost: false,
             members: 0,
             absent: 0,
             stuck_since: None,
-            lineage: None,
         }
     }
 
     /// Ships every write that was acknowledged before `now`. After a success, there are a chain and
     /// a member.
     pub(super) async fn round(&mut self, now: Timestamp, progress: &Progress) -> Result<()> {
+        if self.is_undisturbed().await? && self.go_on(now).await?.is_none() {
+            return Ok(());
+        }
         let mut has_begun = false;
         loop {
-            let newest = self.attach().await?;
-            if newest < self.known {
-                let said = format!(
-                    "the backup has a gap, because history {} was deleted from the bucket. Find out what else changes the bucket",
-                    self.known
-                );
-                (self.last_gap, self.known, self.has_lost) = (Some((now, said)), newest, true);
-                self.gaps += 1;
-            }
-            let extended = self.extend(now).await;
-            if extended.as_ref().is_err_and(Error::is_damage) {
-                self.damaged = self.damaged.max(Some(newest));
-            }
-            // The first row that fits says what comes next.
-            let origin = match extended? {
-                Extended::Complete => {
-                    (self.stuck_since, self.known) = (None, newest);
+            let timelines = self.survey(now).await?;
+            let mut ends = timelines.ended.clone();
+            let open = timelines.open_numbers();
+            ends.extend(self.abandon.iter().filter(|it| open.contains(it)));
+            let mut origin = Origin::Fork;
+            match self.find_own(now, &timelines).await? {
+                None if ends == timelines.ended => {
+                    self.rivals = open.into_iter().filter(|it| *it != self.known).collect();
                     return Ok(());
                 }
-                Extended::Stuck(_)
-                    if let Some(chain) = &mut self.chain
-                        && chain.follow().await? =>
-                {
-                    continue;
+                // Only a new history can end the abandoned ones.
+                None => _ = ends.insert(self.known),
+                Some(_) if has_begun => return Err(Error::ensemble(NOT_CONTINUED)),
+                Some(_) if open.is_empty() => origin = Origin::First,
+                Some(dead_ends) => {
+                    let member = self.member.clone().expect("a member has answered");
+                    let (_, found) = member.range().await?;
+                    if let Some(past) = forerunner(&dead_ends, self.known, member.ensemble, found) {
+                        origin = past.why;
+                        ends.insert(past.number);
+                    }
                 }
-                Extended::Stuck(_) if has_begun => return Err(Error::ensemble(NOT_CONTINUED)),
-                Extended::Stuck(_) if newest == 0 => Origin::First,
-                Extended::Stuck(origin) => origin,
-            };
-            let begun = self.begin(now, progress, newest, origin).await;
+            }
+            let begun = self.begin(now, progress, origin, ends).await;
             if let Err(Error::Ensemble { .. }) = begun {
                 self.member = None;
             }
-            begun?;
-            has_begun = true;
+            has_begun = begun?;
         }
     }
 
@@ -132,38 +122,102 @@ impl Rounds {
         chain.filter(|chain| chain.folder.number == folder.number)
     }
 
-    /// Makes sure that the chain is that of the newest history, unless that is damaged. Returns its
-    /// number, or 0.
-    async fn attach(&mut self) -> Result<u32> {
-        if let Some(Chain { folder, .. }) = &self.chain {
-            // This also shows that the bucket is there, even if nothing is written.
-            let next = Folder::new(&self.root, folder.number + 1);
-            let found =
-                tokio::try_join!(folder.has(Object::Beginning), next.has(Object::Beginning))?;
-            if found == (true, false) && self.damaged != Some(folder.number) {
-                return Ok(folder.number);
-            }
-        }
+    /// True if it holds a chain, and no history has begun since it has last looked. This also shows
+    /// that the bucket is there, even if nothing is written.
+    async fn is_undisturbed(&self) -> Result<bool> {
+        let held = self.chain.as_ref().map(|it| &it.folder);
+        let Some(folder) = held.filter(|it| it.number == self.known) else {
+            return Ok(false);
+        };
+        let next = Folder::new(&self.root, self.newest + 1);
+        let found = tokio::try_join!(folder.has(Object::Beginning), next.has(Object::Beginning))?;
+        Ok(found == (true, false) && self.damaged != Some(folder.number))
+    }
+
+    async fn survey(&mut self, now: Timestamp) -> Result<Timelines> {
         self.chain = None;
         self.root.test_create_only().await?;
-        let Some(folder) = Folder::all(&self.root).await?.pop() else {
-            return Ok(0);
-        };
-        let number = folder.number;
-        match Chain::attach(folder).await {
-            Err(error) if error.is_damage() => {
-                tracing::error!(%error, "the backup cannot be continued, and needs a new history")
-            }
-            chain => self.chain = Some(chain?).filter(|_| self.damaged != Some(number)),
+        let timelines = Timelines::read(&self.root).await?;
+        self.newest = timelines.newest();
+        let is_known = |it: &Timeline| it.folder.number == self.known;
+        if self.known != 0 && !timelines.all.iter().any(is_known) {
+            let said = format!(
+                "the backup has a gap, because history {} was deleted from the bucket. Find out what else changes the bucket",
+                self.known
+            );
+            (self.last_gap, self.known, self.has_lost) = (Some((now, said)), 0, true);
+            self.damaged = None;
+            self.gaps += 1;
         }
-        Ok(number)
+        Ok(timelines)
+    }
+
+    /// Ships into the open history that the ensemble continues. If there is none, keeps a member,
+    /// and returns why.
+    async fn find_own(
+        &mut self,
+        now: Timestamp,
+        timelines: &Timelines,
+    ) -> Result<Option<Vec<DeadEnd>>> {
+        let mut dead_ends = Vec::new();
+        for Timeline { folder, beginning } in timelines.open().rev() {
+            let chain = match Chain::attach(folder.clone()).await {
+                Err(error) if error.is_damage() => {
+                    tracing::error!(%error, "this history cannot be continued");
+                    None
+                }
+                chain => Some(chain?),
+            };
+            let head = match &chain {
+                Some(chain) => Some(chain.head),
+                None => Error::sift::<Head>(folder.note(Object::Head).await, &mut Vec::new())?,
+            };
+            self.chain = chain.filter(|_| self.damaged != Some(folder.number));
+            let Some(why) = self.go_on(now).await? else {
+                return Ok(None);
+            };
+            let first = beginning.as_ref();
+            let ensemble = head.and_then(|it| it.ensemble);
+            dead_ends.push(DeadEnd {
+                number: folder.number,
+                why,
+                ensemble: ensemble.or(first.and_then(|it| it.ensemble)).map(|it| it.0),
+                last: head.map(|it| it.last).or(first.map(|it| it.first)).map(|it| it.zxid),
+            });
+        }
+        self.chain = None;
+        if dead_ends.is_empty() {
+            self.extend(now).await?;
+        }
+        Ok(Some(dead_ends))
+    }
+
+    /// Ships into the chain. Returns why no member continues it, if none does.
+    async fn go_on(&mut self, now: Timestamp) -> Result<Option<Origin>> {
+        loop {
+            let extended = self.extend(now).await;
+            let Some(chain) = &mut self.chain else {
+                return extended.map(|_| Some(Origin::Damage));
+            };
+            if extended.as_ref().is_err_and(Error::is_damage) {
+                self.damaged = Some(chain.folder.number);
+            }
+            match extended? {
+                Extended::Complete => {
+                    (self.stuck_since, self.known) = (None, chain.folder.number);
+                    return Ok(None);
+                }
+                Extended::Stuck(_) if chain.follow().await? => {}
+                Extended::Stuck(origin) => return Ok(Some(origin)),
+            }
+        }
     }
 
     /// Tries the last member, and then all. If some answer but none continues the chain, keeps one
     /// and returns why.
     async fn extend(&mut self, now: Timestamp) -> Result<Extended> {
         if let (Some(chain), Some(member)) = (&mut self.chain, &self.member) {
-            match chain.extend(now, self.tenure, member).await {
+            match chain.extend(now, member).await {
                 Ok(Extended::Stuck(_)) => {}
                 Err(Error::Ensemble { reason }) => {
                     tracing::info!(reason, "looking for another member to ship from")
@@ -180,7 +234,7 @@ impl Rounds {
             let tried = async {
                 let member = self.member.insert(self.ensemble.connect(&server).await?);
                 match &mut self.chain {
-                    Some(chain) => chain.extend(now, self.tenure, member).await,
+                    Some(chain) => chain.extend(now, member).await,
                     None => member
                         .range()
                         .await
@@ -208,25 +262,25 @@ impl Rounds {
         Ok(Extended::Stuck(origin))
     }
 
-    /// Begins the history after `newest`, unless that must wait or is refused.
+    /// Begins the next history. Returns false if another shipper was quicker.
     async fn begin(
         &mut self,
         now: Timestamp,
         progress: &Progress,
-        newest: u32,
-        mut origin: Origin,
-    ) -> Result<()> {
+        origin: Origin,
+        ends: BTreeSet<u32>,
+    ) -> Result<bool> {
+        self.chain = None;
+        if origin == Origin::Gap
+            && self.absent > 0
+            && now < *self.stuck_since.get_or_insert(now) + RETURN
+        {
+            return Err(Error::ensemble(AWAITED));
+        }
         let member = self.member.clone().expect("a member has answered");
-        let (_, found) = member.range().await?;
-        let is_seeded = |chain: &Chain| is_leap(chain.head.last.zxid, found);
-        if self.chain.as_ref().is_some_and(is_seeded) {
-            origin = Origin::Fork;
-        }
-        if origin != Origin::First && self.abandon != Some(newest) {
-            self.admit(now, progress, &member, newest, origin).await?;
-        }
-        let folder = Folder::new(&self.root, newest + 1);
-        if Chain::begin(progress, &folder, &member, origin).await? {
+        let folder = Folder::new(&self.root, self.newest + 1);
+        let has_begun = Chain::begin(progress, &folder, &member, origin, ends).await?;
+        if has_begun {
             tracing::info!(place = folder.bucket.url(), ?origin, "began a new history");
         }
         if origin == Origin::Gap {
@@ -237,79 +291,8 @@ impl Rounds {
             self.last_gap = Some((now, said));
         }
         self.gaps += u64::from(matches!(origin, Origin::Gap | Origin::Damage));
-        (self.damaged, self.stuck_since) = (None, None);
-        Ok(())
-    }
-
-    /// Fails if a new history would bury one that the ensemble does not descend from, that is
-    /// alive, or that a member may still continue.
-    async fn admit(
-        &mut self,
-        now: Timestamp,
-        progress: &Progress,
-        member: &Member,
-        history: u32,
-        origin: Origin,
-    ) -> Result<()> {
-        let (place, head) = (self.root.url().to_owned(), self.head(history).await?);
-        let rival = head.filter(|head| self.tenure.has_rival(now, head));
-        let end = (history, head.map(|head| head.last));
-        let lineage = match self.lineage.take() {
-            // The end of a living history moves all the time.
-            Some((of, lineage)) if of == end || of.0 == history && rival.is_some() => (of, lineage),
-            _ => {
-                let folders = Folder::all(&self.root).await?;
-                (
-                    end,
-                    Work::run(progress, move |cx| Lineage::read(cx, folders)).await?,
-                )
-            }
-        };
-        let (_, lineage) = self.lineage.insert(lineage);
-        let (oldest, found) = member.range().await?;
-        if let Some(what) = lineage.objection(member, found).await? {
-            let last = lineage.last;
-            return Err(Error::Stranger {
-                place,
-                history,
-                last,
-                found,
-                what,
-            });
-        }
-        if let Some(head) = rival {
-            // A head that was complete after a write which it lacks is another ensemble's.
-            let (_, records) = member.log(oldest).await?;
-            let lacks = |it: &Record| it.zxid > head.last.zxid && it.time < head.until;
-            let is_other = match origin {
-                Origin::Gap => records.iter().any(lacks),
-                Origin::Damage => is_leap(head.last.zxid, found),
-                Origin::First | Origin::Fork => true,
-            };
-            if is_other {
-                return Err(Error::Alive { place, history });
-            }
-        }
-        if origin == Origin::Gap
-            && self.absent > 0
-            && now < *self.stuck_since.get_or_insert(now) + RETURN
-        {
-            return Err(Error::ensemble(AWAITED));
-        }
-        Ok(())
-    }
-
-    /// The stored head of a history, moved to the end of the chain. `None` if it is damaged.
-    async fn head(&self, history: u32) -> Result<Option<Head>> {
-        let stored = Folder::new(&self.root, history).note(Object::Head).await;
-        let stored: Option<Head> = Error::sift(stored, &mut Vec::new())?;
-        Ok(match (stored, &self.chain) {
-            (Some(head), Some(chain)) => Some(Head {
-                last: chain.head.last,
-                ..head
-            }),
-            (stored, chain) => stored.or(chain.as_ref().map(|chain| chain.head)),
-        })
+        self.stuck_since = None;
+        Ok(has_begun)
     }
 }
 

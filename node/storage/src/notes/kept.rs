@@ -1,9 +1,8 @@
 //! Histories with committed transactions that a leader has lacked.
 //!
 //! ```text
-//! dataDir/diverged.<zxid>/version-2/    the files as they were; the alert fires until they are
-//! removed dataDir/abandoned.<zxid>/version-2/   the same, if the administrator had accepted the
-//! loss
+//! dataDir/diverged.<zxid>/version-2/    the files as they were; the alert fires while they exist
+//! dataDir/abandoned.<zxid>/version-2/   the same, if the administrator had accepted the loss
 //! ```
 //!
 //! A log on a disk of its own goes to the same folder in `dataLogDir`. Files are only renamed, so

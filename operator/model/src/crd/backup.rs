@@ -74,8 +74,8 @@ pub struct BackupSpec {
     #[schemars(schema_with = "schema::plain::<ResourceRequirements>")]
     pub resources: Option<ResourceRequirements>,
 
-    /// Let an ensemble with other data, or none, follow the history with this number. See
-    /// `status.backup.history`.
+    /// End the history with this number, which is another ensemble's, so that a restore does not
+    /// ask for it. It stays readable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = 999_999))]
     pub abandon_history: Option<u32>,
@@ -136,8 +136,8 @@ pub struct RestoreSpec {
     #[schemars(length(max = 64))]
     pub until: Option<String>,
 
-    /// The history of the ensemble's own backup to restore. Defaults to the newest, so that an
-    /// `until` left from the last restore fails.
+    /// The history of the ensemble's own backup to restore. Needed if a copy has shipped there, too.
+    /// It counts once: it is refused after a later history has taken its place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = 999_999))]
     pub history: Option<u32>,

@@ -67,7 +67,7 @@ pub struct RecoveryStatus {
     /// of format 3 says so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub prefers_own_backup: bool,
-    /// The newest history of that backup at the beginning.
+    /// The ensemble's history in that backup at the beginning, unless several were open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]
     pub history: Option<u32>,

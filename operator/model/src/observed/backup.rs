@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct Shipper {
     /// The content of the bucket.
     pub bucket: Bucket,
-    /// The number of the newest history.
+    /// The history that it ships to. Before its first round, the open one, if there is only one.
     pub history: Option<u32>,
     /// The last transaction in it.
     pub last_zxid: Option<u64>,

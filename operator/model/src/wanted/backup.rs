@@ -8,7 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::crd::backup::{BackupSpec, BucketCa, RestoreSpec};
-use crate::crd::recovery::RecoveryStatus;
+use crate::crd::recovery::{Phase, RecoveryStatus};
 use crate::membership::{Address, ServerId};
 use crate::time::exact;
 
@@ -96,8 +96,8 @@ impl Backup {
         }
     }
 
-    /// The arguments of the shipper.
-    pub fn ship_args(&self, place: &ShipPlace<'_>) -> Vec<String> {
+    /// The arguments of the shipper. It ends the history that the last recovery has replaced.
+    pub fn ship_args(&self, record: Option<&RecoveryStatus>, place: &ShipPlace<'_>) -> Vec<String> {
         let mut args = vec![
             "ship".into(),
             format!("--source={}", place.hosts),
@@ -112,12 +112,17 @@ impl Backup {
             let files = [("ca", "ca.crt"), ("cert", "tls.crt"), ("key", "tls.key")];
             args.extend(files.map(|(flag, file)| format!("--{flag}={dir}/{file}")));
         }
-        args.extend(
-            self.spec
-                .abandon_history
-                .map(|it| format!("--abandon={it}")),
-        );
+        let replaced = record.filter(|it| it.phase == Phase::Done);
+        let replaced = replaced.and_then(|it| it.history);
+        let ended = self.spec.abandon_history.into_iter().chain(replaced);
+        args.extend(ended.map(|it| format!("--abandon={it}")));
         args
+    }
+
+    /// True if a URL is this backup, or one of its histories.
+    pub fn contains(&self, url: &str) -> bool {
+        let is_below = |own: String| format!("{url}/").starts_with(&format!("{own}/"));
+        self.url().is_some_and(is_below)
     }
 
     fn place(&self, volume: &str) -> String {
@@ -165,23 +170,24 @@ impl<'a> Source<'a> {
         // An approval of the backup's end, or of the clone's own backup, does not cover another
         // place.
         let is_decided = record.from.is_some() || record.prefers_own_backup;
+        let chosen = restore.and_then(|it| it.history);
         let restore = restore.filter(|it| !is_decided || it.url.is_none() && it.history.is_none());
         if restore.is_none() && is_decided {
-            return Some(Self::Own(backup?, None, None));
+            return Some(Self::Own(backup?, record.history.or(chosen), None));
         }
         let until = restore?.until.as_deref();
         Some(match &restore?.url {
             Some(url) => Self::Url(url, until),
             None => Self::Own(
                 backup?,
-                restore?.history.or(until.and(record.history)),
+                restore?.history.or(record.history),
                 until,
             ),
         })
     }
 
     /// The arguments that seed the first voter from it.
-    pub fn seed_args(self, record: &RecoveryStatus, place: &SeedPlace<'_>) -> Vec<String> {
+    pub fn seed_args(self, own: Option<&Backup>, record: &RecoveryStatus, place: &SeedPlace<'_>) -> Vec<String> {
         let (source, until) = match self {
             Self::Member(_) => (place.from.into(), None),
             Self::Own(backup, history, until) => {
@@ -207,13 +213,20 @@ impl<'a> Source<'a> {
             format!("--above-epoch={}", record.above_epoch),
             "--set-aside".into(),
         ];
+        // A choice in the manifest may be left from the last restore.
+        let is_chosen = |own: &&Backup| match self {
+            Self::Member(_) => false,
+            Self::Own(_, history, _) => history != record.history,
+            Self::Url(url, _) => own.contains(url),
+        };
+        if let Some(own) = own.filter(is_chosen) {
+            args.push("--once".into());
+            let abandoned = own.spec.abandon_history;
+            args.extend(abandoned.map(|it| format!("--abandon={it}")));
+        }
         // The text of a time may end with any word, in which a kubelet would replace `$(NAME)`.
         let plain = |point: &str| exact(point).map_or_else(|| point.into(), |it| it.to_string());
         args.extend(until.map(|point| format!("--at={}", plain(point))));
         args
     }
 }
-
-/// The variable that names a shipper's ensemble, but no copy of it. So after a recovery, the
-/// shipper does not wait for its forerunner.
-pub const OWNER: &str = "ZKE_BACKUP_OWNER";

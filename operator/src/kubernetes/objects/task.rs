@@ -24,7 +24,7 @@ use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
 use crate::plan::wants_shipper;
 use crate::stage::Clients;
-use crate::wanted::backup::{Login, OWNER, SeedPlace, ShipPlace, Source};
+use crate::wanted::backup::{Login, SeedPlace, ShipPlace, Source};
 use crate::wanted::desired::hash_of;
 use crate::wanted::valid_spec::ValidSpec;
 
@@ -76,8 +76,7 @@ impl TaskPods<'_> {
             listen: &format!("[::]:{}", names::METRICS_PORT),
         };
         let container = Container {
-            args: Some(backup.ship_args(&place)),
-            env: variable(OWNER, self.ensemble.uid()).map(|it| vec![it]),
+            args: Some(backup.ship_args(self.observed.recovery.record.as_ref(), &place)),
             ports: Some(vec![pod::container_port(
                 "http-metrics",
                 names::METRICS_PORT,
@@ -122,7 +121,7 @@ impl TaskPods<'_> {
             zoo_cfg: &format!("{DATA}/conf/zoo.cfg"),
             address: &self.settings.address(valid_spec, id),
         };
-        let mut args = source.seed_args(record, &place);
+        let mut args = source.seed_args(valid_spec.backup.as_ref(), record, &place);
         for (flag, dir) in [("log-dir", from_log), ("log-into", Some(LOG))] {
             let mounted = mounts.iter().find(|(at, _)| Some(*at) == dir);
             args.extend(mounted.map(|(at, _)| format!("--{flag}={at}")));

@@ -103,7 +103,7 @@ fn region_ca_and_labels_reach_the_shipper_and_restart_no_member() {
         let ca = json!({"secretKeyRef": {"name": "minio", "key": "ca.crt"}});
         assert_eq!(
             sim.object("pods", "demo-backup")["spec"]["containers"][0]["env"],
-            json!([{"name": "ZKE_BACKUP_OWNER", "value": sim.ensemble()["metadata"]["uid"]}, {"name": "AWS_REGION", "value": "eu-west-1"}, {"name": "ZKE_BUCKET_CA", "valueFrom": ca}])
+            json!([{"name": "AWS_REGION", "value": "eu-west-1"}, {"name": "ZKE_BUCKET_CA", "valueFrom": ca}])
         );
         let labels = sim.each("pods", "/metadata/labels/azure.workload.identity~1use");
         assert_eq!(json!(labels), json!([null, null, null, "true"]));

@@ -133,8 +133,9 @@ pub(super) fn restore(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) ->
     }
     let (backup, shipper) = (spec.backup.as_ref(), observed.backup.shipper.as_ref());
     let history = shipper.and_then(|it| it.history);
+    let is_chosen = spec.restore.as_ref().is_some_and(|it| it.history.is_some());
     let is_abandoned =
-        history.is_some() && backup.is_some_and(|it| it.spec.abandon_history == history);
+        history.is_some() && !is_chosen && backup.is_some_and(|it| it.spec.abandon_history == history);
     let bucket = backup
         .filter(|_| !is_abandoned)
         .map_or(Bucket::Empty, |_| observed.backup.bucket());
@@ -144,11 +145,7 @@ pub(super) fn restore(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) ->
         }
         (Bucket::HasBackup, None) => Verdict::Wait(Reason::BackupFound(history)),
         (Bucket::HasBackup, Some(restore)) => {
-            let own = backup.and_then(|it| it.url());
-            let is_own = |url: &String| {
-                own.iter()
-                    .any(|own| format!("{url}/").starts_with(&format!("{own}/")))
-            };
+            let is_own = |url: &String| backup.is_some_and(|it| it.contains(url));
             match restore.url.iter().all(is_own) {
                 true => decide(spec, observed, None),
                 false => Verdict::Wait(Reason::TwoBackups(history)),

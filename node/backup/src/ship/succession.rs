@@ -1,0 +1,49 @@
+//! Decides how a new history relates to the open ones. No I/O.
+
+use node_core::zxid::Zxid;
+
+use crate::format::Origin;
+use crate::seed::fixes::EPOCH_LEAP;
+
+/// An open history that the ensemble cannot continue.
+pub(super) struct DeadEnd {
+    pub(super) number: u32,
+    pub(super) why: Origin,
+    /// Its ensemble's id, if that had one.
+    pub(super) ensemble: Option<u64>,
+    /// The last transaction that it is known to have.
+    pub(super) last: Option<Zxid>,
+}
+
+impl DeadEnd {
+    /// True if it is the past of the ensemble with this id, which is at `found`. A fork never is:
+    /// it has writes that the ensemble lacks, and a copy of the volumes has the same id. Without
+    /// ids, as with a standalone server, the ensemble must be ahead and not be seeded since.
+    fn is_past_of(&self, ensemble: Option<u64>, found: Zxid) -> bool {
+        let is_ahead = |last: Zxid| found >= last && found.epoch().0 < last.epoch().0 + SEEDED;
+        self.why != Origin::Fork
+            && match self.ensemble.zip(ensemble) {
+                Some((theirs, ours)) => theirs == ours,
+                None => self.last.is_some_and(is_ahead),
+            }
+    }
+}
+
+/// The dead end that a new history continues, and so ends: the one that the shipper has `held`, or
+/// else the only one that fits.
+pub(super) fn forerunner(
+    dead_ends: &[DeadEnd],
+    held: u32,
+    ensemble: Option<u64>,
+    found: Zxid,
+) -> Option<&DeadEnd> {
+    let past = Vec::from_iter(dead_ends.iter().filter(|it| it.is_past_of(ensemble, found)));
+    match past[..] {
+        [only] => Some(only),
+        _ => past.into_iter().find(|it| it.number == held),
+    }
+}
+
+/// A seed lies between two epochs that are this far apart. The old ensemble may have had elections
+/// since, which make the leap look smaller.
+const SEEDED: i64 = EPOCH_LEAP / 2;

@@ -55,6 +55,8 @@ pub enum Message {
     MoveLeader(ServerId, oneshot::Sender<Option<String>>),
     /// A key that the server follows has changed in `zoo.cfg`.
     Configured(crate::config::Live),
+    /// A site has called to say that it is promoted.
+    SitePromoted,
     /// The container has been resized to this many bytes.
     MemoryLimit(usize),
     /// The link to the leader has brought a lot. It reads on when this is dropped.

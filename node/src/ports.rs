@@ -65,6 +65,9 @@ pub(crate) async fn open_quorum_ports(
         host: first.local_addr()?.ip(),
         time_limit: sync_limit,
     };
+    if quorum.site_dir.is_none() && quorum.former_home.is_some() {
+        acceptors.spawn(calls::tell_former_home(shared.clone()));
+    }
     match quorum.site_dir {
         Some(_) => acceptors.spawn(calls::keep_in_touch(shared.clone())),
         None => acceptors.spawn(sites.run()),

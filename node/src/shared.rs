@@ -113,6 +113,8 @@ pub(crate) struct Sites {
     pub(crate) admitted: watch::Sender<AdmittedSites>,
     /// At home: their last lines.
     pub(crate) visits: Mutex<Visits>,
+    /// At home: the value of `holdWrites`.
+    pub(crate) is_told_to_hold: AtomicBool,
     /// At a site: its view of home.
     pub(crate) home: Mutex<Home>,
     /// At a site: signals that it is told to stop, so that home hears of that.
@@ -124,6 +126,7 @@ impl Sites {
         Self {
             admitted: Default::default(),
             visits: Mutex::default(),
+            is_told_to_hold: false.into(),
             home: Mutex::new(Home::new(started)),
             leaving: Notify::new(),
         }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use node_core::zxid::Zxid;
+use zoo::home::Household;
 use zoo::site::{Admission, Hello, HomeContact, MemberState, Progress, Reception, Reply, Visit};
 
 use crate::status::{Stage, Status};
@@ -14,14 +15,27 @@ use crate::status::{Stage, Status};
 pub(crate) struct Visits(BTreeMap<u8, (Instant, Admission, Hello)>);
 
 impl Visits {
-    pub(crate) fn note(&mut self, now: Instant, site: &Admission, hello: Hello) {
-        self.0.insert(hello.id, (now, site.clone(), hello));
+    /// Returns true if it is news of a promotion.
+    pub(crate) fn note(&mut self, now: Instant, site: &Admission, hello: Hello) -> bool {
+        let is_news = is_promoted(&hello);
+        let before = self.0.insert(hello.id, (now, site.clone(), hello));
+        is_news && !before.is_some_and(|(.., it)| is_promoted(&it))
+    }
+
+    /// True if a site that may succeed this ensemble has said that it is promoted.
+    pub(crate) fn has_heir(&self, admitted: &[Admission]) -> bool {
+        let mut promoted = self.0.values().filter(|(.., it)| is_promoted(it));
+        promoted.any(|(_, site, _)| {
+            let mut trusted = admitted.iter().filter(|it| it.may_succeed);
+            trusted.any(|it| it.fingerprint == site.fingerprint)
+        })
     }
 
     /// The lines for `srvr`. A key that is no longer admitted says nothing about its site.
     pub(crate) fn lines(&mut self, now: Instant, admitted: &[Admission]) -> String {
-        self.0.retain(|_, (at, site, _)| {
-            now - *at < VISIT_KEPT && admitted.iter().any(|it| it.fingerprint == site.fingerprint)
+        self.0.retain(|_, (at, site, hello)| {
+            (now - *at < VISIT_KEPT || is_promoted(hello))
+                && admitted.iter().any(|it| it.fingerprint == site.fingerprint)
         });
         let line = |(at, site, hello): &(Instant, Admission, Hello)| {
             let visit = Visit {
@@ -33,6 +47,10 @@ impl Visits {
         };
         self.0.values().map(line).collect()
     }
+}
+
+fn is_promoted(hello: &Hello) -> bool {
+    hello.progress.state == MemberState::Promoted
 }
 
 /// A site's view of its home.
@@ -47,6 +65,8 @@ pub(crate) struct Home {
     /// It has every write up to this time. Until home answers, that is only assumed of the start.
     complete_at: Instant,
     calls: usize,
+    /// What home has last said about itself.
+    pub(crate) household: Option<Household>,
 }
 
 impl Home {
@@ -57,6 +77,7 @@ impl Home {
             ahead: VecDeque::new(),
             complete_at: now,
             calls: 0,
+            household: None,
         }
     }
 

@@ -10,8 +10,8 @@ use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
 use zoo::answers::{
-    DISK, ENSEMBLE, EPOCH, LAGGING, LOST_WRITES, Mode, NO_VOTE, READ_ONLY, SHUTTING_DOWN,
-    STANDBY_AT, UNCONFIRMED,
+    DISK, ENSEMBLE, EPOCH, HOLDS_WRITES, LAGGING, LOST_WRITES, Mode, NO_VOTE, READ_ONLY,
+    SHUTTING_DOWN, STANDBY_AT, UNCONFIRMED,
 };
 use zoo::server_list::HostPort;
 
@@ -47,6 +47,8 @@ pub struct Status {
     pub takes_readers: bool,
     /// On a standby: true if it does not follow, because its source has lost data.
     pub refuses_source: bool,
+    /// True if it would refuse writes as the leader.
+    pub holds_writes: bool,
     /// True if it leads, and leaves the clients to the other servers.
     pub turns_clients_away: bool,
     /// Number of sessions that only this server knows.
@@ -175,6 +177,7 @@ impl Default for Status {
             read_only: false,
             takes_readers: false,
             refuses_source: false,
+            holds_writes: false,
             turns_clients_away: false,
             local_sessions: 0,
             cannot_vote: false,
@@ -265,7 +268,10 @@ impl Status {
         if self.diverged_histories > 0 {
             text += &format!("{LOST_WRITES}\n");
         }
-        text.extend(self.ensemble.map(|id| format!("{ENSEMBLE} {id:#x}\n")));
+        if self.holds_writes {
+            text += &format!("{HOLDS_WRITES}\n");
+        }
+        text += &self.ensemble_line();
         if !self.standalone {
             text += &format!("{EPOCH} {}\n", self.epoch.0);
         }
@@ -276,10 +282,15 @@ impl Status {
     /// tells what it has.
     pub(crate) fn lines_without_leader(&self) -> String {
         self.standby_at
-            .map(|_| self.history_lines())
+            .map(|_| self.history_lines() + &self.ensemble_line())
             .unwrap_or_default()
             + &self.disk_line()
             + &self.stage_line()
+    }
+
+    fn ensemble_line(&self) -> String {
+        let line = self.ensemble.map(|id| format!("{ENSEMBLE} {id:#x}\n"));
+        line.unwrap_or_default()
     }
 
     fn stage_line(&self) -> String {

@@ -265,7 +265,9 @@ impl Ensemble for Servers {
 
     fn connect<'a>(&'a self, server: &'a str) -> BoxFuture<'a, Result<Member, node_backup::Error>> {
         let explain = |error| node_backup::Error::ensemble(format!("{error:#}"));
-        let way = self.builder().and_then(|it| Ok((it, self.endpoint(server)?)));
+        let way = self
+            .builder()
+            .and_then(|it| Ok((it, self.endpoint(server)?)));
         let way = way.map_err(explain);
         async move {
             let (builder, endpoint) = way?;

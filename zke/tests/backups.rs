@@ -237,7 +237,8 @@ fn a_time_in_an_abandoned_history_is_refused() {
     production.ok("zke set /app before; zke --super backup --to backup");
     let (code, said) = production.run("zke -s backup get /app");
     assert!(code == 5 && said.contains("Choose one"), "{said}");
-    let during = drill.json(&format!("zke -s {backup}/history.000002 check -o json"))["until"].clone();
+    let during =
+        drill.json(&format!("zke -s {backup}/history.000002 check -o json"))["until"].clone();
     production.ok("zke set /app real; zke --super backup --to backup --abandon 2");
     for command in ["get /app", "seed --into new --token one"] {
         let (code, said) = production.run(&format!("zke -s backup --at {during} {command}"));

@@ -152,8 +152,8 @@ spec:
                 properties:
                   abandonHistory:
                     description: |-
-                      Let an ensemble with other data, or none, follow the history with this number. See
-                      `status.backup.history`.
+                      End the history with this number, which is another ensemble's, so that a restore does not
+                      ask for it. It stays readable.
                     format: int32
                     maximum: 999999.0
                     minimum: 1.0
@@ -2031,8 +2031,8 @@ spec:
                     type: string
                   history:
                     description: |-
-                      The history of the ensemble's own backup to restore. Defaults to the newest, so that an
-                      `until` left from the last restore fails.
+                      The history of the ensemble's own backup to restore. Needed if a copy has shipped there, too.
+                      It counts once: it is refused after a later history has taken its place.
                     format: int32
                     maximum: 999999.0
                     minimum: 1.0
@@ -2363,6 +2363,12 @@ spec:
                       maximum: 254.0
                       minimum: 1.0
                       type: integer
+                    maySucceed:
+                      description: |-
+                        If false, the news that this site was promoted only raises an alarm. By default it stops
+                        this ensemble.
+                      nullable: true
+                      type: boolean
                     name:
                       description: The site's name. Its Secret is `ENSEMBLE-site-NAME`.
                       maxLength: 20
@@ -3467,7 +3473,7 @@ spec:
                   `MemoryUnlimited`, `UpdateFailing`,
                   `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
                   `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
-                  `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
+                  `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`, `WritesHeld`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -3617,6 +3623,15 @@ spec:
                         description: The site's name at home.
                         type: string
                     type: object
+                  homeEnsemble:
+                    description: 'On a site: the id of the ensemble that answers as its home.'
+                    nullable: true
+                    type: string
+                  otherSites:
+                    additionalProperties:
+                      type: string
+                    description: 'On a site: the server ids of home''s other sites. They keep them after a promotion.'
+                    type: object
                   secretName:
                     description: 'On a site: the name of its Secret. It stays in force, too.'
                     nullable: true
@@ -3652,6 +3667,9 @@ spec:
                     - SourceDown
                     - Promoted
                     type: string
+                  tellsHome:
+                    description: True if the members of a promoted site tell their former home so.
+                    type: boolean
                   zxid:
                     description: The last transaction of the source that a member has on disk.
                     nullable: true
@@ -4267,7 +4285,7 @@ spec:
                     - zxid
                     type: object
                   history:
-                    description: The newest history of that backup at the beginning.
+                    description: The ensemble's history in that backup at the beginning, unless several were open.
                     format: int32
                     nullable: true
                     type: integer
@@ -4386,6 +4404,7 @@ spec:
                       - NotFollowing
                       - NoContact
                       - NeedsSecret
+                      - Promoted
                       - Waiting
                       type: string
                   type: object
@@ -4730,8 +4749,8 @@ spec:
                 properties:
                   abandonHistory:
                     description: |-
-                      Let an ensemble with other data, or none, follow the history with this number. See
-                      `status.backup.history`.
+                      End the history with this number, which is another ensemble's, so that a restore does not
+                      ask for it. It stays readable.
                     format: int32
                     maximum: 999999.0
                     minimum: 1.0
@@ -6609,8 +6628,8 @@ spec:
                     type: string
                   history:
                     description: |-
-                      The history of the ensemble's own backup to restore. Defaults to the newest, so that an
-                      `until` left from the last restore fails.
+                      The history of the ensemble's own backup to restore. Needed if a copy has shipped there, too.
+                      It counts once: it is refused after a later history has taken its place.
                     format: int32
                     maximum: 999999.0
                     minimum: 1.0
@@ -6941,6 +6960,12 @@ spec:
                       maximum: 254.0
                       minimum: 1.0
                       type: integer
+                    maySucceed:
+                      description: |-
+                        If false, the news that this site was promoted only raises an alarm. By default it stops
+                        this ensemble.
+                      nullable: true
+                      type: boolean
                     name:
                       description: The site's name. Its Secret is `ENSEMBLE-site-NAME`.
                       maxLength: 20
@@ -8045,7 +8070,7 @@ spec:
                   `MemoryUnlimited`, `UpdateFailing`,
                   `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
                   `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
-                  `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
+                  `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`, `WritesHeld`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -8195,6 +8220,15 @@ spec:
                         description: The site's name at home.
                         type: string
                     type: object
+                  homeEnsemble:
+                    description: 'On a site: the id of the ensemble that answers as its home.'
+                    nullable: true
+                    type: string
+                  otherSites:
+                    additionalProperties:
+                      type: string
+                    description: 'On a site: the server ids of home''s other sites. They keep them after a promotion.'
+                    type: object
                   secretName:
                     description: 'On a site: the name of its Secret. It stays in force, too.'
                     nullable: true
@@ -8230,6 +8264,9 @@ spec:
                     - SourceDown
                     - Promoted
                     type: string
+                  tellsHome:
+                    description: True if the members of a promoted site tell their former home so.
+                    type: boolean
                   zxid:
                     description: The last transaction of the source that a member has on disk.
                     nullable: true
@@ -8845,7 +8882,7 @@ spec:
                     - zxid
                     type: object
                   history:
-                    description: The newest history of that backup at the beginning.
+                    description: The ensemble's history in that backup at the beginning, unless several were open.
                     format: int32
                     nullable: true
                     type: integer
@@ -8964,6 +9001,7 @@ spec:
                       - NotFollowing
                       - NoContact
                       - NeedsSecret
+                      - Promoted
                       - Waiting
                       type: string
                   type: object

@@ -92,6 +92,7 @@ known:
 - globalOutstandingLimit
 - history.atLeast
 - history.ensemble
+- holdWrites
 - initLimit
 - intBufferStartingSizeBytes
 - java.security.auth.login.config
@@ -181,6 +182,7 @@ known:
 - sessionSecretPath
 - shutdownDelayMs
 - site.dir
+- site.formerHome
 - sites
 - sites.port
 - skipACL
@@ -310,6 +312,7 @@ owned:
   sessionSecret: it creates one for each ensemble
   sessionSecretPath: it creates one for each ensemble
   site.dir: spec.sites and spec.follow connect a site and its home
+  site.formerHome: spec.sites and spec.follow connect a site and its home
   sites: spec.sites and spec.follow connect a site and its home
   sites.port: spec.sites and spec.follow connect a site and its home
   ssl.: spec.tls turns TLS on and off in safe steps

@@ -38,12 +38,14 @@ fn on_the_cluster_a_site_is_promoted_and_the_old_home_follows_it() -> Result<()>
     terminal.open("docs/guide/failover.md")?;
     terminal.run("allowPromotion")?;
     site.wait_at_rest(CHANGE)?;
+    terminal.run("--dry-run >")?;
     let load = Load::start(&eu, "load", &Plan::steady(&site.connect()?))?;
     load.wait_progress(10, CHANGE)?;
     terminal.shell(LOSE_HOME)?;
     say(terminal.run("--accept-loss")?);
     load.wait_progress(10, CHANGE)?;
     terminal.run("--for=create")?;
+    terminal.shell("kubectl --context eu wait --for=condition=BackedUp zke/demo --timeout=3m")?;
 
     // This manifest also ends the suspension, so the old members could start.
     terminal.run("FollowIgnored")?;

@@ -128,7 +128,13 @@ impl Member {
 
     /// Ends the session if the server answers. Otherwise it expires by itself.
     pub(crate) async fn close(&self) {
-        drop(tokio::time::timeout(Duration::from_secs(2), (self.request)(Request::CloseSession)).await);
+        drop(
+            tokio::time::timeout(
+                Duration::from_secs(2),
+                (self.request)(Request::CloseSession),
+            )
+            .await,
+        );
     }
 
     async fn ask(&self, request: Request) -> Result<Answer> {

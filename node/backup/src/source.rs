@@ -143,7 +143,9 @@ impl Source {
             return Ok(());
         };
         let timelines = Timelines::read(bucket).await?;
-        let head = Folder::new(bucket, *chosen).note::<Head>(Object::Head).await;
+        let head = Folder::new(bucket, *chosen)
+            .note::<Head>(Object::Head)
+            .await;
         let end = Error::sift(head, &mut Vec::new())?.map(|it| it.until);
         let is_later = |it: &&Timeline| {
             let began = it.beginning.as_ref().map(|it| it.first.time);

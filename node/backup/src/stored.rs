@@ -33,18 +33,21 @@ impl Stored {
         let damage = &mut Vec::new();
         let beginning: Option<Beginning> =
             Error::sift(folder.note(Object::Beginning).await, damage)?;
-        let head = match beginning {
+        let head = match &beginning {
             Some(beginning) => folder.head(beginning.first).await,
             None => folder.note(Object::Head).await,
         };
         let (head, listing) = (Error::sift(head, damage)?, folder.list().await?);
         let mut snapshots: BTreeSet<Zxid> = listing.proofs.iter().map(|(zxid, _)| *zxid).collect();
-        let first = beginning.map(|beginning| beginning.first.zxid).or(listing
-            .segments
-            .keys()
-            .chain(&listing.snapshots)
-            .next()
-            .copied());
+        let first = beginning
+            .as_ref()
+            .map(|beginning| beginning.first.zxid)
+            .or(listing
+                .segments
+                .keys()
+                .chain(&listing.snapshots)
+                .next()
+                .copied());
         snapshots.extend(
             first.filter(|first| snapshots.is_empty() || listing.snapshots.contains(first)),
         );
@@ -61,7 +64,7 @@ impl Stored {
     }
 
     pub(crate) fn beginning(&self) -> Result<Beginning> {
-        self.beginning.ok_or_else(|| {
+        self.beginning.clone().ok_or_else(|| {
             Error::damaged(
                 self.folder.place(Object::Beginning),
                 "it is missing or broken",
@@ -135,6 +138,7 @@ impl Archive for Stored {
             .map_or(from, |(name, _)| *name);
         if self
             .beginning
+            .as_ref()
             .is_some_and(|beginning| beginning.first.zxid != name)
             && !segments.contains_key(&name)
         {

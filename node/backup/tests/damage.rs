@@ -37,6 +37,9 @@ async fn backup() -> (Model, BTreeMap<String, Bytes>, Vec<(Point, Zxid)>) {
         ));
     }
     points.push((Point::Latest, model.last()));
+    // The head is renewed once a minute.
+    model.pass(1);
+    shipper.ship(model.now()).await.unwrap();
     (model, store.objects().await, points)
 }
 

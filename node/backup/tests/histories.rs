@@ -86,10 +86,12 @@ async fn another_record_at_the_same_zxid_is_a_fork() {
     let last = new.work(3);
     store.shipper(&new).ship(new.now()).await.unwrap();
     assert_eq!(store.origins().await, [Origin::First, Origin::Fork]);
-    new.is_in(&Source::Backup(store.bucket(), Some(2)), last).await;
+    new.is_in(&Source::Backup(store.bucket(), Some(2)), last)
+        .await;
     old.work(1);
     store.shipper(&old).ship(old.now()).await.unwrap();
-    old.is_in(&Source::Backup(store.bucket(), Some(1)), old.last()).await;
+    old.is_in(&Source::Backup(store.bucket(), Some(1)), old.last())
+        .await;
 }
 
 #[tokio::test]

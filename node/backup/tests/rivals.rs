@@ -49,7 +49,10 @@ async fn both_go_on_whoever_comes_first_and_a_restore_must_choose() {
         let (own, other) = (back_up(&production).await, back_up(&copy).await);
         let (own, other) = (own.history.unwrap(), other.history.unwrap());
         let tree = production.tree(production.last());
-        assert_eq!(read(&named(&store, own), Point::Latest).await.unwrap(), tree);
+        assert_eq!(
+            read(&named(&store, own), Point::Latest).await.unwrap(),
+            tree
+        );
 
         let shipper = store.shipper_with(&production, abandoning(other));
         for _ in 0..2 {

@@ -72,10 +72,7 @@ impl Server {
         Shipper::new(
             Arc::new(servers),
             Bucket::open(folder.to_str().unwrap()).unwrap(),
-            ShipOptions {
-                owner: Some("demo".into()),
-                ..ShipOptions::default()
-            },
+            ShipOptions::default(),
         )
     }
 }

@@ -230,8 +230,6 @@ mutants! {
     CommitsAreDeleted,
     /// A history that has parted from a learner's passes for a later state of it.
     LineageIsIgnored,
-    /// An observer takes the short history of a deposed leader for a loss.
-    ObserversTrustOlderLeaders,
     /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a
     /// proposal before NEWLEADER.
     EarlyAck,

@@ -228,12 +228,11 @@ fn summary(shared: &Shared, status: &Status) -> String {
 fn site_lines(shared: &Shared, status: &Status) -> String {
     let now = std::time::Instant::now();
     match shared.config.site_dir() {
-        Some(_) => shared
-            .sites
-            .home
-            .lock()
-            .contact(now, status.into())
-            .to_string(),
+        Some(_) => {
+            let home = shared.sites.home.lock();
+            let household = home.household.as_ref().map(zoo::home::Household::line);
+            home.contact(now, status.into()).to_string() + &household.unwrap_or_default()
+        }
         None => {
             let admitted = shared.sites.admitted.borrow();
             shared.sites.visits.lock().lines(now, &admitted.sites)

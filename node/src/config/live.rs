@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use node_core::zxid::ServerId;
-use zoo::keys::{self, LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
+use zoo::keys::{self, HOLD_WRITES, LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 use zoo::site::{Admission, SITES, SITES_PORT};
 
 use super::site::AdmittedSites;
@@ -15,6 +15,7 @@ use super::{ConfigError, Problem, dynamic, properties, values};
 pub struct Live {
     pub(crate) zone: Option<String>,
     pub(crate) session_grace: u32,
+    pub(crate) holds_writes: bool,
     pub(crate) near_servers: Vec<ServerId>,
     pub(crate) sites: AdmittedSites,
 }
@@ -22,7 +23,10 @@ pub struct Live {
 /// Takes a key's value, which is valid, or `None` if the file does not set it.
 type Take = fn(&mut Live, Option<&str>);
 
-const KEYS: [(&str, Take); 5] = [
+const KEYS: [(&str, Take); 6] = [
+    (HOLD_WRITES, |live, value| {
+        live.holds_writes = value.is_some_and(|it| it.eq_ignore_ascii_case("true"));
+    }),
     (ZONE, |live, value| live.zone = value.map(str::to_owned)),
     (SESSION_GRACE, |live, value| {
         live.session_grace = value.and_then(|it| it.parse().ok()).unwrap_or(0);
@@ -45,6 +49,7 @@ impl Default for Live {
         Self {
             zone: None,
             session_grace: 0,
+            holds_writes: false,
             near_servers: Vec::new(),
             sites: AdmittedSites {
                 port: zoo::site::PORT,

@@ -393,6 +393,8 @@ pub struct Quorum {
     pub listen_on_all_ips: bool,
     /// At a site: the folder with the files for calling home.
     pub site_dir: Option<PathBuf>,
+    /// The same after its promotion.
+    pub former_home: Option<PathBuf>,
     /// Other places than their hosts from which servers may call these ports.
     pub allow_from: Origins,
     /// How long a restarted member may fail `ruok` while it has no leader.

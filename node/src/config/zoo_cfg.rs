@@ -547,6 +547,7 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
         sync_limit,
         observer_sync_enabled: values.flag(sync_key) || values.flag(standby::FOLLOWS),
         site_dir: values.text(SITE_DIR).map(PathBuf::from),
+        former_home: values.text(zoo::site::FORMER_HOME).map(PathBuf::from),
         allow_from: values.origins("quorum.allowFrom"),
         ruok_hold: Duration::from_millis(values.count("ruok.holdMs").into()),
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),

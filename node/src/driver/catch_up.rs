@@ -66,11 +66,13 @@ impl Driver {
         zxid: Zxid,
         received: Box<Received>,
     ) -> anyhow::Result<()> {
-        let is_standby = self.server.member().peer().standby_at().is_some();
+        let peer = self.server.member().peer();
+        let (is_standby, is_kin) = (peer.standby_at().is_some(), peer.learns_from_kin());
         let input = match &*received {
             Received::Loaded(it, _)
                 if is_standby
-                    && let Some(path) = self.shared.replica.read().tree().lost_in(&it.tree) =>
+                    && let Some(path) =
+                        self.shared.replica.read().tree().lost_in(&it.tree, is_kin) =>
             {
                 Input::SnapshotLacks { link, path }
             }

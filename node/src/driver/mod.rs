@@ -14,6 +14,7 @@ mod ending;
 mod fair_queue;
 mod gauges;
 mod links;
+mod live;
 mod memory;
 mod mismatch;
 mod move_leader;
@@ -283,14 +284,8 @@ impl Driver {
             Message::CheckDisk => {}
             Message::Failed(error) => return Err(error),
             Message::MoveLeader(to, refusal) => self.move_leader(to, refusal).await?,
-            Message::Configured(live) => {
-                self.server.set_session_grace(live.session_grace);
-                self.server.set_near_servers(live.near_servers);
-                self.shared.sites.admitted.send_replace(live.sites);
-                if self.shared.config.access.extensions {
-                    self.shared.replica.write().zone = live.zone.map(Into::into);
-                }
-            }
+            Message::Configured(live) => self.configure(live),
+            Message::SitePromoted => self.hold_writes_if_due(),
             Message::MemoryLimit(bytes) => self.resize(bytes),
             Message::AskForRoom(reader) => self.memory.waiting.push(reader),
             Message::Snapshot => self.server.request_snapshot(),

@@ -25,7 +25,9 @@ impl Driver {
             self.forget_lost_site_requests();
         }
         while self.site_requests.has_next(self.room_for_sites()) {
-            let (link, packets) = self.site_requests.take(Instant::now());
+            let peer = self.server.member().peer();
+            let is_dropped = |link, session| peer.drops_writes(link, session);
+            let (link, packets) = self.site_requests.take(Instant::now(), is_dropped);
             self.packets(link, packets, begun).await?;
         }
         Ok(())
@@ -71,13 +73,18 @@ impl SiteRequests {
         !self.waiting.is_empty() && self.bytes < limit
     }
 
-    /// Takes the oldest batch, and counts its writes.
-    fn take(&mut self, now: Instant) -> (LinkId, Vec<Packet>) {
+    /// Takes the oldest batch, and counts those of its writes that will be committed.
+    fn take(
+        &mut self,
+        now: Instant,
+        is_dropped: impl Fn(LinkId, SessionId) -> bool,
+    ) -> (LinkId, Vec<Packet>) {
         let batch = self.waiting.pop_front().expect("a batch waits");
         for packet in &batch.packets {
             // A `sync` becomes no transaction, so nothing here would see its end.
             if let Packet::Request(it) = packet
                 && it.op != OpCode::Sync as i32
+                && !is_dropped(batch.link, it.session)
             {
                 let ids = it.auth.as_deref().map_or(0, ids_len);
                 let bytes = it.body.len() + ids + limits::DECODED_PART_BYTES;
@@ -127,7 +134,7 @@ mod tests {
     #[test]
     fn a_reader_waits_until_earlier_writes_are_applied_or_given_up() {
         let (mut all, now, limit) = (SiteRequests::default(), Instant::now(), 1000);
-        let mut readers = [1, 2, 3].map(|number| {
+        let mut readers = [1, 0, 2, 3].map(|number| {
             let request = ForwardedRequest {
                 session: SessionId(number),
                 xid: 7,
@@ -146,7 +153,7 @@ mod tests {
         });
         let mut released = |all: &mut SiteRequests| {
             while all.has_next(limit) {
-                all.take(now);
+                all.take(now, |_, session| session == SessionId(0));
             }
             let ends = readers.iter_mut().map(oneshot::Receiver::try_recv);
             ends.filter(|it| *it == Err(TryRecvError::Closed)).count()
@@ -156,11 +163,11 @@ mod tests {
         all.applied(&applied(6).header);
         assert_eq!(released(&mut all), 1);
         all.applied(&applied(7).header);
-        assert_eq!(released(&mut all), 2);
+        assert_eq!(released(&mut all), 3, "a dropped write takes no room");
         let age = Duration::from_secs(10);
         all.forget_older(now + age / 2, age);
-        assert_eq!(released(&mut all), 2);
-        all.forget_older(now + age, age);
         assert_eq!(released(&mut all), 3);
+        all.forget_older(now + age, age);
+        assert_eq!(released(&mut all), 4);
     }
 }

@@ -133,11 +133,12 @@ fn is_guessed(ensemble: &Ensemble, server: usize, session: &Session) -> bool {
 
 #[test]
 fn with_a_secret_a_password_cannot_be_derived_from_the_session_id() {
-    let mut ensemble = Ensemble::start(3);
+    let mut ensemble = Ensemble::start_with(3, "apacheSessionPasswords=true\n");
     let before = ensemble.client(1).session;
     assert!(is_guessed(&ensemble, 2, &before), "as with Apache's");
     // The secret is introduced on one server after the other. The last one does not have it yet.
     for id in [1, 2] {
+        ensemble.edit(id, |text| text.replace("apacheSessionPasswords=true", ""));
         ensemble.configure(id, "sessionSecret=drawn-by-chance-0\n");
         ensemble.stop(id);
         ensemble.run(id);

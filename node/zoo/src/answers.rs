@@ -112,6 +112,12 @@ impl<'a> Srvr<'a> {
         field(self.0, LOST_WRITES) == Some("")
     }
 
+    /// True if it would refuse writes as the leader.
+    #[must_use]
+    pub fn holds_writes(self) -> bool {
+        field(self.0, HOLDS_WRITES) == Some("")
+    }
+
     fn hex(self, label: &str) -> Option<u64> {
         crate::history::parse(field(self.0, label)?)
     }
@@ -304,6 +310,9 @@ pub const EPOCH: &str = "Epoch:";
 pub const ENSEMBLE: &str = "Ensemble:";
 /// In `srvr`: the line of a server with a folder `diverged.*`. Apache's servers do not have it.
 pub const LOST_WRITES: &str = "Lost writes are set aside";
+/// In `srvr`: the line of a server that would refuse writes as the leader. Apache's servers do not
+/// have it.
+pub const HOLDS_WRITES: &str = "Writes are held";
 /// In `srvr`: the label of the [`Loss`]. It avoids the word "leader", for which scripts search the
 /// answer.
 pub const LAST_CHANGE: &str = "Last change epoch/server/reason:";

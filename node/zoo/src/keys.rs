@@ -241,6 +241,8 @@ pub const NEAR_SERVERS: &str = "observerMaster.nearServers";
 pub const ZONE: &str = "availabilityZone";
 /// The key that gives clients more time to find another server. A running server follows it, too.
 pub const SESSION_GRACE: &str = "sessionGrace";
+/// The key that makes a leader refuse writes.
+pub const HOLD_WRITES: &str = "holdWrites";
 
 const JVM: Support = Meaningless("there is no JVM");
 const THREADS: Support =
@@ -382,6 +384,8 @@ keys! {
     "history.ensemble", "", "", Text, Used, "The id of the ensemble, as `srvr` shows it. This server does not start on the disk of another, and an ensemble without an id takes this one. Apache's server does not know this key.";
     "history.atLeast", "", "", Text, Used, "A zxid that the ensemble is known to have committed, such as `0x1000000e0`. Nobody leads with less, so voters whose disks were put back stay down. Apache's server does not know this key.";
     "site.dir", "", "", Text, Used, "The folder with the address of this standby's source, and the keys for it. That makes the standby a site, which lists no other server. Apache's server does not know this key.";
+    "site.formerHome", "", "", Text, Used, "After a site's promotion: its former `site.dir`. The server keeps calling that home, which takes no write once it has heard. Apache's server does not know this key.";
+    "holdWrites", "false", "", TrueFalse, Used, "If true, the leader refuses each change of a znode with `NotReadOnly`. Sessions go on. Set it on all voters. A running server follows this key. Apache's server does not know it.";
     "sites", "", "", Sites, Used, "The sites that this server lets in, each with its name, its server ids, and the SHA-256 of its certificate. A running server follows this key. Apache's server does not know it.";
     "sites.port", "2889", "", Number(1, 65535), Used, "The port for sites, at the host of the quorum port. It is open while there are `sites`. A running server follows this key. Apache's server does not know this key.";
     "dynamicConfigFile", "", "", Text, Used, "The file with the server, group and weight lines. They must not be in zoo.cfg as well.";

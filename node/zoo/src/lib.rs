@@ -2,6 +2,7 @@
 
 pub mod answers;
 pub mod history;
+pub mod home;
 pub mod keys;
 pub mod network;
 pub mod server_list;

@@ -19,6 +19,8 @@ pub struct Admission {
     pub fingerprint: String,
     /// Names the files that it should have; [`NO_EDITION`] if nobody keeps track.
     pub edition: String,
+    /// False if the entry ends with `/alarm`: the news of its promotion then stops no write.
+    pub may_succeed: bool,
 }
 
 impl Admission {
@@ -36,6 +38,7 @@ impl Admission {
             ids: ids(parts.next()?)?,
             fingerprint: parts.next()?.replace(':', "").to_ascii_lowercase(),
             edition: word(parts.next().unwrap_or(NO_EDITION))?,
+            may_succeed: parts.next() != Some(ONLY_ALARM),
         };
         let digits = &admission.fingerprint;
         (digits.len() == 64 && digits.chars().all(|it| it.is_ascii_hexdigit())).then_some(admission)
@@ -46,7 +49,11 @@ impl fmt::Display for Admission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (first, last) = (self.ids.start(), self.ids.end());
         let (name, fingerprint, edition) = (&self.name, &self.fingerprint, &self.edition);
-        write!(f, "{name}/{first}-{last}/{fingerprint}/{edition}")
+        write!(f, "{name}/{first}-{last}/{fingerprint}/{edition}")?;
+        match self.may_succeed {
+            true => Ok(()),
+            false => write!(f, "/{ONLY_ALARM}"),
+        }
     }
 }
 
@@ -90,16 +97,19 @@ pub enum MemberState {
     Refusing,
     /// It was told to stop, so its silence means nothing.
     Leaving,
+    /// It has become an ensemble of its own, and calls only to say so.
+    Promoted,
 }
 
 impl MemberState {
-    const WORDS: [(Self, &str); 6] = [
+    const WORDS: [(Self, &str); 7] = [
         (Self::Joining, "joining"),
         (Self::InSync, "in-sync"),
         (Self::Behind, "behind"),
         (Self::CutOff, "cut-off"),
         (Self::Refusing, "refusing"),
         (Self::Leaving, "leaving"),
+        (Self::Promoted, "promoted"),
     ];
 
     fn named(word: &str) -> Option<Self> {
@@ -335,14 +345,17 @@ impl fmt::Display for HomeContact {
 }
 
 /// The words of each whole line with this label.
-fn labelled<'a>(text: &'a str, label: &'a str) -> impl Iterator<Item = SplitWhitespace<'a>> {
+pub(crate) fn labelled<'a>(
+    text: &'a str,
+    label: &'a str,
+) -> impl Iterator<Item = SplitWhitespace<'a>> {
     let lines = text.split_inclusive('\n');
     let rests = lines.filter_map(move |it| it.strip_prefix(label)?.strip_suffix('\n'));
     rests.map(str::split_whitespace)
 }
 
 /// A name or an edition. A site chooses its edition, and must not forge a line with it.
-fn word(text: &str) -> Option<String> {
+pub(crate) fn word(text: &str) -> Option<String> {
     let fits = |it: char| it.is_ascii_alphanumeric() || "-_.".contains(it);
     ((1..=63).contains(&text.len()) && text.chars().all(fits)).then(|| text.to_owned())
 }
@@ -363,6 +376,8 @@ pub mod files {
 
 /// The key of a site's folder.
 pub const SITE_DIR: &str = "site.dir";
+/// The key of the same folder after the promotion.
+pub const FORMER_HOME: &str = "site.formerHome";
 /// The key of a home's [`Admission`]s. A running server follows it.
 pub const SITES: &str = "sites";
 /// The key of its port for them. A running server follows it, too.
@@ -373,6 +388,7 @@ pub const PORT: u16 = 2889;
 /// The edition of files that have none.
 pub const NO_EDITION: &str = "none";
 
+const ONLY_ALARM: &str = "alarm";
 const LEARN: &str = "learn";
 const REPORT: &str = "report";
 const SERVING: &str = "serving";

@@ -90,6 +90,9 @@ impl Manifest {
         {
             Ok(read) => read,
             Err(problems) => {
+                if let Ok(invalid) = parse(&self.text) {
+                    self.spec.heed(&invalid.spec);
+                }
                 return Some(Edit::Refused(
                     problems.iter().map(ToString::to_string).collect(),
                 ));

@@ -1,7 +1,6 @@
 //! The processes that run `zke`: the shipper and the seed. They share the operator's environment
 //! and current folder.
 
-use std::fs;
 use std::path::PathBuf;
 
 use crate::folders::{Dir, last_words};
@@ -12,7 +11,6 @@ use operator_model::membership::ServerId;
 use operator_model::plan::wants_shipper;
 use operator_model::stage::Clients;
 use operator_model::wanted::backup::{SeedPlace, ShipPlace};
-use operator_model::wanted::desired::hash_of;
 use operator_model::wanted::valid_spec::ValidSpec;
 use operator_reconcile::backend::BackendError;
 use operator_reconcile::observed::backup::{Backup, Task};
@@ -98,11 +96,7 @@ impl Run {
     pub(crate) fn start(&mut self) -> Result<(), BackendError> {
         if let Some(args) = &self.wanted {
             let zke = server::zke().map_err(BackendError::Refused)?;
-            self.process.start_task(
-                &zke,
-                args,
-                &self.log,
-            )?;
+            self.process.start_task(&zke, args, &self.log)?;
             (self.args, self.end) = (Some(args.clone()), None);
         }
         Ok(())
@@ -144,15 +138,18 @@ fn ship_args(
     let hosts = voters.filter_map(|id| Some(observed.members.get(&id)?.address.client()));
     let (hosts, dir) = (Vec::from_iter(hosts).join(","), dir.path().display());
     let tls = (spec.tls.stage.clients != Clients::Plain).then(|| format!("{dir}/tls/client"));
-    Some(backup.ship_args(observed.recovery.record.as_ref(), &ShipPlace {
-        // Without members it only looks into the bucket. Its own address is sure to lead to no
-        // other ensemble.
-        hosts: if hosts.is_empty() { listen } else { &hosts },
-        volume: &format!("{dir}/{VOLUME}"),
-        password_file: &format!("{dir}/super-password"),
-        tls: tls.as_deref(),
-        listen,
-    }))
+    Some(backup.ship_args(
+        observed.recovery.record.as_ref(),
+        &ShipPlace {
+            // Without members it only looks into the bucket. Its own address is sure to lead to no
+            // other ensemble.
+            hosts: if hosts.is_empty() { listen } else { &hosts },
+            volume: &format!("{dir}/{VOLUME}"),
+            password_file: &format!("{dir}/super-password"),
+            tls: tls.as_deref(),
+            listen,
+        },
+    ))
 }
 
 fn seed_args(dir: &Dir, spec: &ValidSpec, observed: &Observed) -> Option<Vec<String>> {
@@ -169,7 +166,10 @@ fn seed_args(dir: &Dir, spec: &ValidSpec, observed: &Observed) -> Option<Vec<Str
         zoo_cfg: zoo_cfg.to_str()?,
         address: &observed.members.get(&id)?.address,
     };
-    Some(spec.source(record)?.seed_args(spec.backup.as_ref(), record, &place))
+    Some(
+        spec.source(record)?
+            .seed_args(spec.backup.as_ref(), record, &place),
+    )
 }
 
 /// The folder in `DIR` that stands for `backup.volume`.

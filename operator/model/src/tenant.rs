@@ -18,6 +18,11 @@ use crate::stage::Clients;
 use crate::wanted::valid_spec::{CONFINEMENT, ValidSpec};
 use crate::wanted::validate::bytes;
 
+/// The parent of all grants.
+pub const GRANTS: &str = "/zookeeper/grants";
+/// The name of an access's grant is this and its [user](Tenant::user).
+pub const GRANT_PREFIX: &str = "access.";
+
 /// The application behind an access. Its names are safe in a path, a subject and a grant.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tenant {

@@ -21,6 +21,8 @@ pub struct Sites {
     /// True if no tool carries a new Secret over.
     pub are_served_by_hand: bool,
     pub are_cut_off: bool,
+    /// The site that has become an ensemble of its own.
+    pub promoted: Option<String>,
 }
 
 impl World {
@@ -74,7 +76,13 @@ impl World {
                 learns: false,
                 id: Some(id).filter(|it| site.ids.contains(it))?,
                 edition: text(secret, "edition"),
-                progress: progress(true, 0),
+                progress: match self.sites.promoted == Some(site.name.clone()) {
+                    true => Progress {
+                        state: MemberState::Promoted,
+                        ..progress(true, 0)
+                    },
+                    false => progress(true, 0),
+                },
             };
             (key.fingerprint == site.fingerprint && trusts(secret, server)?).then_some(Visit {
                 site: site.name,

@@ -16,7 +16,14 @@ use super::setup::ensemble;
 use super::standby::{promote, stop_source};
 
 pub fn all() -> Vec<Scenario> {
-    vec![home(), more_members(), site(), second_life(), promoted()]
+    vec![
+        home(),
+        more_members(),
+        site(),
+        second_life(),
+        promoted(),
+        succeeded(),
+    ]
 }
 
 fn home() -> Scenario {
@@ -59,6 +66,38 @@ fn home() -> Scenario {
         }),
     ];
     scenario("a home changes its CA, and removes its site", start, phases)
+}
+
+fn succeeded() -> Scenario {
+    let start = json!({"sites": [{"name": "eu"}, {"name": "us", "maySucceed": false}]});
+    let phases = vec![
+        then("the sites call", |_| {}, Then::Pass(20)),
+        then(
+            "one that is not trusted is promoted",
+            |world| world.sites.promoted = Some("us".into()),
+            Then::Say("it was promoted"),
+        ),
+        then("that is only an alarm", |_| {}, Then::Serve(20)),
+        then(
+            "the other one is",
+            |world| {
+                world.ensemble.load = false;
+                world.sites.promoted = Some("eu".into());
+            },
+            Then::Say("there would be two homes"),
+        ),
+        then(
+            "the link breaks",
+            |world| world.sites.are_cut_off = true,
+            Then::Pass(20),
+        ),
+        converge("the user keeps this home", |world| {
+            assert!(world.ensemble.servers.is_empty());
+            world.sites.are_cut_off = false;
+            world.edit_spec(|spec| spec["sites"] = json!([{"name": "us"}]))
+        }),
+    ];
+    scenario("a home hears that its site was promoted", start, phases)
 }
 
 fn more_members() -> Scenario {
@@ -271,7 +310,7 @@ fn a_site_that_can_be_promoted_keeps_its_data_when_home_begins_anew_with_other_i
             sim.step().await.unwrap();
         }
         sim.world.lock().bring_secret();
-        sim.until_said("to keep the site's data").await.unwrap();
+        sim.until_said("export what you need").await.unwrap();
         for _ in 0..30 {
             sim.step().await.unwrap();
         }
@@ -281,6 +320,23 @@ fn a_site_that_can_be_promoted_keeps_its_data_when_home_begins_anew_with_other_i
             assert_eq!(world.ensemble.servers.len(), 5);
             world.edit_spec(|spec| *spec = following(false));
         }
+        for _ in 0..30 {
+            sim.step().await.unwrap();
+        }
+        let claims = |world: &World| world.store.all("persistentvolumeclaims").count();
+        assert!(sim.world.lock().store.find(&World::claim_key(61)).is_none());
+        assert!(
+            claims(&sim.world.lock()) >= 2,
+            "nobody has asked to discard it"
+        );
+        sim.world.lock().edit_spec(|spec| {
+            spec["storage"] = json!({"whenScaledDown": "Delete"});
+            spec["observers"]["replicas"] = json!(0);
+        });
+        for _ in 0..30 {
+            sim.step().await.unwrap();
+        }
+        observers(&mut sim.world.lock(), 2);
         sim.converge().await.unwrap();
         assert!(sim.world.lock().says("keeps up"));
     });

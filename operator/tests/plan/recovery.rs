@@ -300,16 +300,26 @@ fn copies_of_the_files_can_be_chosen_if_a_voter_is_gone() {
             (disk.can_vote, disk.is_copy) = (false, disk.zxid > 0);
         }
     };
-    check_now("", "", copied, expect![[r#"
+    check_now(
+        "",
+        "",
+        copied,
+        expect![[r#"
         waiting for members 1, 2 and 3 to elect a leader
-    "#]]);
+    "#]],
+    );
     let one_is_gone = |world: &mut Observed| {
         copied(world);
         member(world, 3).retired = true;
     };
-    check_now("", "", one_is_gone, expect![[r#"
+    check_now(
+        "",
+        "",
+        one_is_gone,
+        expect![[r#"
         too few voters have data to elect a leader; status.copies lists the copies; to go on from the best one, run zke recover, or set spec.repair.recoverFrom: {member: 2, zxid: "0x100000007"}
-    "#]]);
+    "#]],
+    );
 }
 
 #[test]
@@ -319,8 +329,13 @@ fn without_volumes_an_observer_does_not_hold_up_a_new_history() {
         survivors(&[(4, 0x100000005)])(world);
         member(world, 4).pod.name = Some("demo-4".into());
     };
-    check_now(spec, spec, emptied, expect![[r#"
+    check_now(
+        spec,
+        spec,
+        emptied,
+        expect![[r#"
         stop member 4
           then start member 4
-    "#]]);
+    "#]],
+    );
 }

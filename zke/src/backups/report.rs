@@ -125,7 +125,11 @@ async fn keep_looking(
     while shipped.borrow().history.is_none() {
         let seen = look(&source).await;
         // Listing a whole backup costs money.
-        let pause = if seen.bucket == Content::HasBackup && seen.last_error.is_none() { 600 } else { 5 };
+        let pause = if seen.bucket == Content::HasBackup && seen.last_error.is_none() {
+            600
+        } else {
+            5
+        };
         found.send_replace(seen);
         tokio::time::sleep(Duration::from_secs(pause)).await;
     }

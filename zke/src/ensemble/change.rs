@@ -1,6 +1,9 @@
 //! The changes that commands make to a spec, and how a status shows their progress. No I/O.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use operator_model::crd::Setting;
 use operator_model::crd::follow::PROMOTION_REFUSED;
 use operator_model::crd::recovery::RecoverFrom;
 use operator_model::crd::status::MemberStatus;
@@ -8,9 +11,10 @@ use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleSpec, ZooKeeperEns
 use operator_model::plan::{MOVE_REFUSED, SUSPENDED};
 use operator_model::status::INVALID_SPEC;
 use serde_json::{Value, json};
+use zoo::keys::HOLD_WRITES;
 
 /// A change of one field.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Change {
     /// A new value of `restartedAt`.
     Restart(String),
@@ -20,8 +24,10 @@ pub enum Change {
     Recover(RecoverFrom),
     /// The value of `suspended`.
     Suspended(bool),
-    /// The value of `follow.promoteAt`.
-    Promote(String),
+    /// The value of `follow.promoteAt`, and the keys of a site's home.
+    Promote(String, BTreeMap<String, Setting>),
+    /// The value of the key `holdWrites`.
+    HoldWrites(bool),
 }
 
 /// The state of a change, with the operator's words.
@@ -46,7 +52,9 @@ impl Change {
                 json!({"repair": {"recoverFrom": {"member": from.member, "zxid": from.zxid}}})
             }
             Self::Suspended(value) => json!({"suspended": value}),
-            Self::Promote(at) => json!({"follow": {"promoteAt": at}}),
+            Self::Promote(at, config) if config.is_empty() => json!({"follow": {"promoteAt": at}}),
+            Self::Promote(at, config) => json!({"follow": {"promoteAt": at}, "config": config}),
+            Self::HoldWrites(value) => json!({"config": {HOLD_WRITES: value}}),
         }
     }
 
@@ -61,7 +69,13 @@ impl Change {
             }
             Self::Recover(from) => spec.repair.recover_from = Some(from.clone()),
             Self::Suspended(value) => spec.suspended = *value,
-            Self::Promote(at) => spec.follow.get_or_insert_default().promote_at = Some(at.clone()),
+            Self::Promote(at, config) => {
+                spec.follow.get_or_insert_default().promote_at = Some(at.clone());
+                spec.config.extend(config.clone());
+            }
+            Self::HoldWrites(it) => {
+                _ = spec.config.insert(HOLD_WRITES.into(), Setting::Switch(*it))
+            }
         }
         spec
     }
@@ -98,7 +112,11 @@ impl Change {
                 }
                 has_moved
             }
-            Self::Promote(_) => status.leader.is_some(),
+            Self::Promote(..) => status.leader.is_some(),
+            Self::HoldWrites(holds) => {
+                let held = condition(status, "WritesHeld").map(|it| it.reason.as_str());
+                held == holds.then_some("ByAllVoters")
+            }
             Self::Suspended(true) => ready.is_some_and(|it| it.reason == SUSPENDED),
         };
         if is_done {
@@ -115,11 +133,11 @@ impl Change {
         let reason = condition.reason.as_str();
         condition.status == "True"
             && match (self, condition.type_.as_str()) {
-                (Self::Recover(_), "RecoveryRefused") | (Self::Promote(_), PROMOTION_REFUSED) => {
+                (Self::Recover(_), "RecoveryRefused") | (Self::Promote(..), PROMOTION_REFUSED) => {
                     true
                 }
                 (Self::MoveLeader(..), "LeaderNotMoved") => reason == MOVE_REFUSED,
-                (Self::Recover(_) | Self::Promote(_) | Self::Suspended(true), "Stalled") => {
+                (Self::Recover(_) | Self::Promote(..) | Self::Suspended(true), "Stalled") => {
                     [INVALID_SPEC, "SeedFailed"].contains(&reason)
                 }
                 (_, kind) => kind == "Stalled" && reason != "DeadlineExceeded",

@@ -38,6 +38,16 @@ pub(crate) struct Kube {
     impersonated: Option<String>,
 }
 
+impl Kube {
+    pub(super) fn with_context(&self, context: &str) -> Self {
+        let context = Some(context.to_owned());
+        Self {
+            context,
+            ..self.clone()
+        }
+    }
+}
+
 /// One namespace of a cluster.
 pub(crate) struct Cluster {
     pub(super) client: Client,

@@ -8,6 +8,7 @@ pub mod move_in;
 pub mod redact;
 
 mod cluster;
+mod failover;
 mod folder;
 mod place;
 mod pods;
@@ -20,6 +21,7 @@ mod reach;
 mod rebalance;
 mod report;
 mod show;
+mod switch;
 mod throw_away;
 
 use std::path::PathBuf;
@@ -86,13 +88,15 @@ pub(crate) enum Command {
     /// Inspect a StatefulSet of Apache ZooKeeper, and print the manifest that takes it over
     #[command(visible_alias = "migrate")]
     MoveIn(move_in::MoveIn),
-    /// Make a standby an ensemble of its own. Start this while the source runs, and stop the source
-    /// when it says so
+    /// Make a standby an ensemble of its own. For a site, name its home with --home. For any other,
+    /// start this while the source runs, and stop the source when it says so
     Promote {
         #[command(flatten)]
         changed: Changed,
         #[command(flatten)]
         proof: promote::Proof,
+        #[command(flatten)]
+        around: switch::Around,
     },
     /// Stop all members, and keep their data
     Suspend(Changed),
@@ -170,7 +174,11 @@ pub(crate) async fn run(
         }
         Command::Recover { changed, choice } => order(changed).await?.recover(choice).await,
         Command::MoveIn(command) => command.run(kube, output).await,
-        Command::Promote { changed, proof } => order(changed).await?.promote(proof).await,
+        Command::Promote {
+            changed,
+            proof,
+            around,
+        } => order(changed).await?.promote(kube, proof, around).await,
         Command::Suspend(changed) => order(changed).await?.suspend().await,
         Command::Resume(changed) => order(changed).await?.resume().await,
         Command::Report { named, to } => {

@@ -1,6 +1,7 @@
 //! The commands that change a manifest: each checks, asks, sets its field, and follows the
 //! operator.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -12,9 +13,11 @@ use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use operator_model::observed::LAG_MAX;
 
 use super::change::{self, Change, State, condition};
+use super::cluster::Kube;
 use super::place::Place;
 use super::promote::{Guard, Proof};
 use super::show;
+use super::switch::{Around, take_over_from};
 use crate::output::{self, Exit, Output, Progress};
 
 /// The flags for following a change.
@@ -251,7 +254,12 @@ impl Order {
         self.give(Change::Recover(from)).await
     }
 
-    pub(super) async fn promote(&self, proof: Proof) -> Result<()> {
+    pub(super) async fn promote(
+        &self,
+        kube: &Kube,
+        mut proof: Proof,
+        around: Around,
+    ) -> Result<()> {
         self.check_awake()?;
         let Self {
             name,
@@ -264,7 +272,7 @@ impl Order {
             (None, _) => return refuse("is not a standby"),
             _ if !status.is_standby() => return refuse("is already promoted"),
             (_, None) => return refuse("has lost spec.follow; put it back first"),
-            (_, Some(it)) if it.secret_name.is_some() && !it.allow_promotion => {
+            (_, Some(it)) if it.secret_name.is_some() && !it.allow_promotion && !around.dry_run => {
                 return refuse(
                     "is a site without voters; a promotion needs spec.follow.allowPromotion, from a time when home still runs",
                 );
@@ -275,6 +283,21 @@ impl Order {
             (Some(record), Some(_)) => record,
         };
         let (output, max_wait) = (self.output, self.wait.max_wait.unsigned_abs());
+        let mut config = BTreeMap::new();
+        if record.home.is_some() {
+            let checked = around.check(kube, place, &self.ensemble).await?;
+            if around.dry_run {
+                return checked.print(output);
+            }
+            checked.warn()?;
+            config = checked.config;
+            if let Some(home) = checked.home {
+                let site = (place, &self.ensemble);
+                proof.drained = Some(take_over_from((output, self.wait), home, site).await?);
+            }
+        } else if around.is_used() {
+            return refuse("is no site, so --dry-run, --home and --other-site do not apply");
+        }
         let guard = Guard {
             output,
             place,
@@ -283,7 +306,7 @@ impl Order {
             record,
             max_wait,
         };
-        self.give(Change::Promote(guard.approval(proof).await?))
+        self.give(Change::Promote(guard.approval(proof).await?, config))
             .await
     }
 
@@ -296,7 +319,7 @@ impl Order {
         Ok(())
     }
 
-    fn confirm(&self, effect: &str) -> Result<()> {
+    pub(super) fn confirm(&self, effect: &str) -> Result<()> {
         self.output.confirm(&format!(
             "{} in {} {effect}. Go on?",
             self.name,
@@ -304,8 +327,12 @@ impl Order {
         ))
     }
 
-    async fn give(&self, change: Change) -> Result<()> {
-        self.place.change(&self.ensemble, &change).await?;
+    pub(super) async fn set(&self, change: &Change) -> Result<()> {
+        self.place.change(&self.ensemble, change).await
+    }
+
+    pub(super) async fn give(&self, change: Change) -> Result<()> {
+        self.set(&change).await?;
         self.follow(&change).await
     }
 

@@ -30,6 +30,9 @@ pub(crate) struct Proof {
     /// spec.follow]
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     ask: Vec<String>,
+    /// The last write of a home that this command has stopped.
+    #[arg(skip)]
+    pub(super) drained: Option<u64>,
 }
 
 /// A standby that is to be promoted.
@@ -46,6 +49,9 @@ impl Guard<'_> {
     /// The value for `promoteAt`, once the source is down and the standby has what it must have.
     pub(super) async fn approval(&self, proof: Proof) -> Result<String> {
         let (name, title) = (self.name, self.place.title());
+        if let Some(last) = proof.drained {
+            return Ok(self.wait_for(last).await?.zxid.unwrap_or_default());
+        }
         if proof.accept_loss {
             let record = self.wait_for(0).await?;
             let (loss, zxid) = (record.loss(), record.zxid.unwrap_or_default());
@@ -65,7 +71,7 @@ impl Guard<'_> {
         ensure!(
             self.record.home.is_none() || proof.last_zxid.is_some() || !proof.ask.is_empty(),
             Exit::Usage.because(format!(
-                "{name} is a site, and knows no client port of its home. Name those with --ask, or use --last-zxid or --accept-loss"
+                "{name} is a site. Name its home with --home, or use --accept-loss if that is lost"
             ))
         );
         self.output.confirm(&format!(
@@ -164,6 +170,15 @@ async fn srvr(address: &str) -> Option<String> {
         address: address.into(),
         tls: None,
     };
+    ask(&server).await
+}
+
+/// The last transaction that a server has applied.
+pub(super) async fn zxid_at(server: &Endpoint) -> Option<u64> {
+    Srvr(&ask(server).await?).zxid()
+}
+
+async fn ask(server: &Endpoint) -> Option<String> {
     let answer = timeout(ANSWER_WITHIN, server.four_letter_word("srvr", ANSWER_MAX)).await;
     answer.ok()?.ok().filter(|it| !it.is_empty())
 }

@@ -4,6 +4,7 @@ mod flood;
 mod impostors;
 mod link;
 mod pair;
+mod switch;
 mod upgrade;
 
 use std::thread::sleep;

@@ -90,11 +90,7 @@ impl Chain {
     }
 
     /// Ships every write that was acknowledged before `now`.
-    pub(super) async fn extend(
-        &mut self,
-        now: Timestamp,
-        member: &Member,
-    ) -> Result<Extended> {
+    pub(super) async fn extend(&mut self, now: Timestamp, member: &Member) -> Result<Extended> {
         member.sync().await?;
         let mut target = None;
         while target.is_none_or(|target| self.head.last.zxid < target) {

@@ -234,7 +234,11 @@ impl Shipper {
         self.state.send_modify(|state| {
             state.history = Some(chain.folder.number);
             state.errors += u64::from(chain.head_error.is_some());
-            state.warning = chain.head_error.clone().or(gap.map(|(_, said)| said)).or(rival);
+            state.warning = chain
+                .head_error
+                .clone()
+                .or(gap.map(|(_, said)| said))
+                .or(rival);
             state.last_zxid = Some(chain.head.last.zxid);
             state.complete_until = state.complete_until.max(Some(now));
             state.recorded_until = chain.recorded_until().or(state.recorded_until);
@@ -268,6 +272,9 @@ impl Shipper {
             .unwrap_or(now);
         let proved = proof::prove(at, progress, &folder, snapshot).await;
         self.leave_if_damaged(now, &folder, proved).await?;
+        if let Some(chain) = self.rounds.lock().await.chain_in(&folder) {
+            chain.write_head(Duration::ZERO).await?;
+        }
         self.state.send_modify(|state| state.proved = Some(now));
         let own = Timelines::read(&self.bucket).await?.behind(folder.number);
         let expired = match self.options.keep {

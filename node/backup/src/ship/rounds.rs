@@ -182,7 +182,10 @@ impl Rounds {
                 number: folder.number,
                 why,
                 ensemble: ensemble.or(first.and_then(|it| it.ensemble)).map(|it| it.0),
-                last: head.map(|it| it.last).or(first.map(|it| it.first)).map(|it| it.zxid),
+                last: head
+                    .map(|it| it.last)
+                    .or(first.map(|it| it.first))
+                    .map(|it| it.zxid),
             });
         }
         self.chain = None;

@@ -265,6 +265,7 @@ impl Member {
             time: cx.clock.wall_ms,
             now,
         };
+        leading.prep.holds_writes = self.holds_writes;
         let mut txn = leading.prep.prepare(
             stamp,
             request,
@@ -389,6 +390,10 @@ impl Member {
         let Some(leading) = self.service.leading() else {
             return;
         };
+        // The learner has asked again on its new route. Its former master still wants an answer.
+        if matches!(question, Question::Moved(.., route) if leading.fences.is_abandoned(route)) {
+            return leading.questions.push_back((last, round, question));
+        }
         let tracker = &mut leading.sessions;
         let lives = tracker.revalidate(now, session, timeout_ms, question.owner());
         if lives {

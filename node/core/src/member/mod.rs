@@ -181,6 +181,7 @@ pub struct Member {
     policy: ClientPolicy,
     /// The timeouts for which sessions outlive a server.
     pub(crate) session_grace: u32,
+    pub(crate) holds_writes: bool,
     peer: Peer,
     service: Service,
     read_only: ReadOnly,
@@ -210,6 +211,7 @@ impl Member {
             proposal_options: ProposalOptions::default(),
             policy: ClientPolicy::default(),
             session_grace: 0,
+            holds_writes: false,
             local: LocalSessions::new(peer.beat_ms()),
             peer,
             service: Service::default(),
@@ -528,12 +530,7 @@ impl Member {
             records_moves,
             has_route: self.may_name_route(),
         };
-        let config = self.peer.config();
-        cx.work(Work::SetConfig {
-            text: config.to_string(),
-            version: config.version,
-            time: cx.clock.wall_ms,
-        });
+        self.show_config(cx);
         if self.peer.state() == PeerState::Leading {
             self.start_leading(cx, period);
         } else {

@@ -111,6 +111,10 @@ impl Member {
             return;
         }
         self.read_only.state = State::On;
+        if self.peer.is_site() {
+            // Its files have home's servers, for which Curator would leave.
+            self.show_config(cx);
+        }
         // Home's answer to these handshakes is as late as its pings.
         for (connection, mut client) in self.connections.in_handshake() {
             let is_new = self.connections.reconnecting(client.session) != Some(connection);
@@ -123,6 +127,16 @@ impl Member {
                 self.connect_reader(cx, connection, client, is_new);
             }
         }
+    }
+
+    /// Puts the configuration in force into `/zookeeper/config`.
+    pub(super) fn show_config(&self, cx: &mut Context<'_>) {
+        let config = self.peer.config();
+        cx.work(Work::SetConfig {
+            text: config.to_string(),
+            version: config.version,
+            time: cx.clock.wall_ms,
+        });
     }
 
     /// Lets the readers of a site go once it has caught up, so that they can write again.

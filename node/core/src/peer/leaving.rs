@@ -89,6 +89,9 @@ impl Roles {
         }
         // An observer master that hangs still has its connections.
         let hanging = self.observer_master().filter(|_| reason == Reason::Silence);
+        // So does a leader that hangs, and its silence looks like the master's.
+        let until = cx.now.after(cx.core.timing.sync_ms());
+        cx.core.elections.last_leader = leader.map(|id| (id, until)).filter(|_| hanging.is_some());
         if let Some(leader) = hanging.or(leader) {
             let until = cx.core.elections.avoided.entry(leader).or_default();
             *until = cx.now.after(avoid_ms).max(*until);

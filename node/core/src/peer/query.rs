@@ -234,6 +234,19 @@ impl Peer {
         self.core.elections.refusals > 0
     }
 
+    /// True if this follower drops a site's writes for this session.
+    #[must_use]
+    pub fn drops_writes(&self, link: LinkId, session: crate::zxid::SessionId) -> bool {
+        let master = self.roles.observer_master.as_ref();
+        master.is_some_and(|it| it.drops_writes(link, session))
+    }
+
+    /// True if the leader that it learns from has shown this server's own ensemble id.
+    #[must_use]
+    pub fn learns_from_kin(&self) -> bool {
+        matches!(&self.roles.current, Role::Observing(it) if it.is_kin(&self.core))
+    }
+
     /// True if this is a promoted standby, and only its former source can have had this zxid.
     pub(crate) fn has_lost(&self, zxid: Zxid) -> bool {
         self.core.options.standby.has_lost(zxid)

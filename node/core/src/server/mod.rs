@@ -261,6 +261,11 @@ impl Server {
         self.member.session_grace = timeouts;
     }
 
+    /// Makes it refuse each change of a znode while it leads, or ends that.
+    pub fn hold_writes(&mut self, holds: bool) {
+        self.member.holds_writes = holds;
+    }
+
     /// See [`Peer::set_near_servers`](crate::peer::Peer::set_near_servers).
     pub fn set_near_servers(&mut self, ids: Vec<ServerId>) {
         self.member.set_near_servers(ids);

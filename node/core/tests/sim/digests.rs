@@ -163,7 +163,11 @@ fn a_wrong_tree_that_was_passed_on_does_not_outvote_the_right_one() {
 #[test]
 fn nobody_is_repaired_if_all_voters_differ_or_beside_one_of_apaches_servers() {
     for (rotten, of_apache) in [(2, None), (1, Some(ServerId(4)))] {
-        for_each_seed(0..5, &BUSY, |world| {
+        let setup = Setup {
+            draws_no_key: true,
+            ..BUSY
+        };
+        for_each_seed(0..5, &setup, |world| {
             world.owed.of_apache.extend(of_apache);
             let (_, followers) = begin(world);
             followers[..rotten].iter().for_each(|id| rot(world, *id));

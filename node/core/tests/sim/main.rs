@@ -366,6 +366,7 @@ fn who_watches_everything_hears_of_everything() {
 fn learners_of_apache_hear_of_their_writes_and_syncs_in_order() {
     let setup = Setup {
         clients: 6,
+        draws_no_key: true,
         ..THREE
     };
     for_each_seed(0..20, &setup, |world| {

@@ -108,7 +108,7 @@ fn who_asks_for_a_session_before_it_begins_does_not_get_it() {
         begin(world, 0, None);
         assert!(world.run_until(world.now + 3000, is_open), "not served");
         let next = SessionId(world.clients[0].session.unwrap().0 + 1);
-        let password = SessionIds::new(leader, 0, world.secret).password(next);
+        let password = SessionIds::new(leader, 0, world.secret_at(leader)).password(next);
         world.clients[1].password = password.unwrap().to_vec().into();
         let ids = world.ids();
         let pairs = ids.iter().flat_map(|a| ids.iter().map(|b| (*a, *b)));

@@ -21,6 +21,7 @@ pub(crate) const THREE: Setup = Setup {
     last_counter: Zxid::LAST_COUNTER,
     snapshot_every: 40,
     ping_ms: TIMING.ping_ms,
+    draws_no_key: false,
 };
 
 /// The ensemble must recover within this time after the last fault.
@@ -81,6 +82,7 @@ impl Scenario {
             },
             snapshot_every: *rng.pick(&[&15, &40, &200]).expect("some"),
             ping_ms: TIMING.ping_ms,
+            draws_no_key: false,
         };
         let weights = weights(name, rng);
         let storm = *name == "storm";

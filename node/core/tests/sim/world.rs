@@ -53,6 +53,8 @@ pub(crate) struct Setup {
     pub(crate) snapshot_every: u64,
     /// The interval between a leader's pings.
     pub(crate) ping_ms: u64,
+    /// As `apacheSessionPasswords`: servers of Apache's are to join.
+    pub(crate) draws_no_key: bool,
 }
 
 pub(crate) type End = (ServerId, u64, LinkId);
@@ -287,7 +289,10 @@ impl World {
             standby: node.standby,
             is_site: node.is_site,
             entropy: time * 1000 + id.0 * 2,
-            session_key: node_core::proto::identity::SessionKey((time * 1000 + id.0) as u128),
+            session_key: match self.secret.is_none() && !self.setup.draws_no_key {
+                true => node_core::proto::identity::SessionKey((time * 1000 + id.0) as u128),
+                false => Default::default(),
+            },
             ..self.options
         };
         let mut peer = Peer::with_options(config, options, recovered, now);
@@ -376,6 +381,10 @@ impl World {
     /// The peer of a running server.
     pub(crate) fn peer(&self, id: ServerId) -> &Peer {
         self.nodes[&id].member().unwrap().peer()
+    }
+
+    pub(crate) fn secret_at(&self, id: ServerId) -> Option<Secret> {
+        self.nodes[&id].member().unwrap().session_secret()
     }
 
     /// Every configuration that some server has in force or has seen.

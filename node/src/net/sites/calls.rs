@@ -2,7 +2,6 @@
 //! needs no restart.
 
 use std::io::{self, ErrorKind};
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,7 +12,8 @@ use rustls::pki_types::ServerName;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-use zoo::site::{Hello, Reception, Reply};
+use zoo::home::Household;
+use zoo::site::{Hello, MemberState, Reception, Reply};
 
 use super::{read_line, send_line};
 use crate::config::site::SiteFiles;
@@ -63,6 +63,22 @@ pub(crate) async fn keep_in_touch(shared: Arc<Shared>) {
                 note(&shared, reception.into(), Some(&error));
             }
         }
+        tokio::time::sleep(REPORT_EVERY).await;
+    }
+}
+
+/// After the promotion: keeps telling the former home, which may return at any time. Each call may
+/// reach another of its voters.
+pub(crate) async fn tell_former_home(shared: Arc<Shared>) {
+    let mut was_heard = false;
+    loop {
+        let told = async { Call::begin(&shared).await?.say_hello(&shared, false).await };
+        let told = told.await;
+        let is_heard = told.is_ok_and(|it| it.reception != Reception::Refused);
+        if is_heard && !was_heard {
+            tracing::warn!("the former home runs, and was told of the promotion");
+        }
+        was_heard = is_heard;
         tokio::time::sleep(REPORT_EVERY).await;
     }
 }
@@ -159,7 +175,7 @@ impl Call {
             let status = shared.status.lock();
             (status.my_id, Own::from(&*status))
         };
-        let hello = Hello {
+        let mut hello = Hello {
             learns,
             id: u8::try_from(id.0).map_err(|_| io::Error::other("myid is above 255"))?,
             edition: self.files.edition.clone(),
@@ -170,11 +186,19 @@ impl Call {
                 .contact(Instant::now(), own)
                 .progress,
         };
+        if shared.config.site_dir().is_none() {
+            hello.progress.state = MemberState::Promoted;
+        }
         let exchange = async {
             send_line(&mut self.wire, hello).await?;
-            read_line(&mut self.wire, &mut self.input, Reply::parse).await
+            let parse = |line: &str| Some((Reply::parse(line)?, Household::behind_reply(line)));
+            read_line(&mut self.wire, &mut self.input, parse).await
         };
-        timeout(ANSWER_TIME, exchange).await?
+        let (reply, household) = timeout(ANSWER_TIME, exchange).await??;
+        if reply.reception.is_admitted() {
+            shared.sites.home.lock().household = household;
+        }
+        Ok(reply)
     }
 }
 
@@ -202,7 +226,8 @@ async fn race<T: Send + 'static>(
 }
 
 async fn read_files(shared: &Shared) -> io::Result<SiteFiles> {
-    let dir = shared.config.site_dir().map(Path::to_owned);
+    let quorum = shared.config.quorum.as_ref();
+    let dir = quorum.and_then(|it| it.site_dir.clone().or(it.former_home.clone()));
     let dir = dir.expect("only a site calls home");
     spawn_blocking(move || SiteFiles::read(&dir))
         .await?

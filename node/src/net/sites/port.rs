@@ -20,11 +20,12 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
-use zoo::site::{Admission, Hello, Reception, Reply};
+use zoo::home::Household;
+use zoo::site::{Admission, Hello, MemberState, Reception, Reply};
 
 use super::{read_line, send_line};
 use crate::certificates::Watched;
-use crate::inbox::Report;
+use crate::inbox::{Message, Report};
 use crate::net::gate::{Gate, Greeting};
 use crate::net::quorum::{self, Arrived, LinkNumbers};
 use crate::net::wire::Wire;
@@ -192,26 +193,44 @@ impl SitePort {
     /// Answers the caller's last line. Returns true if it may go on.
     async fn answer(&self, caller: &mut Caller) -> io::Result<bool> {
         let (shared, hello) = (&self.shared, &caller.hello);
-        let reply = match self.admission(&caller.fingerprint, hello.id) {
-            None => Reception::Refused.into(),
-            // Its next call may reach a server that has a leader.
-            Some(_) if !shared.status.lock().serving => Reception::Busy.into(),
-            Some(site) => {
-                let reception = match site.edition == hello.edition {
-                    true => Reception::Welcome,
-                    false => Reception::Outdated,
-                };
-                shared
-                    .sites
-                    .visits
-                    .lock()
-                    .note(Instant::now(), &site, hello.clone());
-                let zxid = shared.replica.read().last_zxid().0.cast_unsigned();
-                Reply { reception, zxid }
-            }
+        let Some(site) = self.admission(&caller.fingerprint, hello.id) else {
+            send_line(&mut caller.wire, Reply::from(Reception::Refused)).await?;
+            return Ok(false);
         };
-        send_line(&mut caller.wire, reply).await?;
-        Ok(reply.reception.is_admitted())
+        let (is_serving, ensemble) = {
+            let status = shared.status.lock();
+            (status.serving, status.ensemble.map(i64::cast_unsigned))
+        };
+        let is_promoted = hello.progress.state == MemberState::Promoted;
+        if is_serving || is_promoted {
+            self.note(&site, hello);
+        }
+        // Its next call may reach a server that has a leader, or has not heard the news.
+        if !is_serving || is_promoted {
+            send_line(&mut caller.wire, Reply::from(Reception::Busy)).await?;
+            return Ok(false);
+        }
+        let reception = match site.edition == hello.edition {
+            true => Reception::Welcome,
+            false => Reception::Outdated,
+        };
+        let zxid = shared.replica.read().last_zxid().0.cast_unsigned();
+        let household = Household::new(ensemble, &shared.sites.admitted.borrow().sites);
+        let line = format!("{} {household}", Reply { reception, zxid });
+        send_line(&mut caller.wire, line).await?;
+        Ok(true)
+    }
+
+    fn note(&self, site: &Admission, hello: &Hello) {
+        let visits = &self.shared.sites.visits;
+        let is_news = visits.lock().note(Instant::now(), site, hello.clone());
+        if is_news {
+            tracing::error!(
+                site = site.name,
+                "a site was promoted, and is an ensemble of its own. Make this ensemble its site, or remove it from sites to go on without it"
+            );
+            self.report.send(Message::SitePromoted);
+        }
     }
 }
 

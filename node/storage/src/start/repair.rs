@@ -113,7 +113,10 @@ pub(super) fn resume(
     // member.
     if options.is_alone {
         standalone::note(dirs, scan.alone, whole.end, whole.known.current)?;
-        snap_dir.discard(identity::FILE)?;
+        // Without an ensemble, the note has only this server's own session key.
+        if scan.ensemble.number != 0 {
+            snap_dir.discard(identity::FILE)?;
+        }
     }
     // No quorum relies on a standalone server, so its copy is as good as the original.
     let is_copy = whole.known.is_copy && !options.is_alone;

@@ -119,6 +119,7 @@ impl Store {
                 ids: ids.clone(),
                 fingerprint: fingerprint.clone(),
                 edition: hash_of(&content),
+                may_succeed: site.may_succeed(),
             })
         };
         let with_former = |site: Admission| {

@@ -39,6 +39,11 @@ pub struct SiteSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub key_renewed_at: Option<String>,
+
+    /// If false, the news that this site was promoted only raises an alarm. By default it stops
+    /// this ensemble.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub may_succeed: Option<bool>,
 }
 
 /// A site as last observed. Home lists each of its sites, and a site lists itself.
@@ -95,6 +100,8 @@ pub enum SiteState {
     NoContact,
     /// Home has a newer Secret for it.
     NeedsSecret,
+    /// It has become an ensemble of its own.
+    Promoted,
     /// It has not begun yet, or no member is meant to run.
     #[default]
     #[serde(other)]
@@ -122,6 +129,10 @@ pub struct Home {
 }
 
 impl SiteSpec {
+    pub(crate) fn may_succeed(&self) -> bool {
+        self.may_succeed != Some(false)
+    }
+
     /// The name of its Secret, or of its folder with `local`.
     pub fn secret_name(&self, ensemble: &str) -> String {
         format!("{ensemble}-site-{}", self.name)

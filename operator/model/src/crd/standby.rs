@@ -63,6 +63,15 @@ pub struct FollowStatus {
     /// On a site: what its Secret has said.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub home: Option<Home>,
+    /// On a site: the id of the ensemble that answers as its home.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home_ensemble: Option<String>,
+    /// On a site: the server ids of home's other sites. They keep them after a promotion.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_sites: BTreeMap<String, String>,
+    /// True if the members of a promoted site tell their former home so.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub tells_home: bool,
     /// The last transaction of the source that a member has on disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zxid: Option<String>,

@@ -57,7 +57,7 @@ pub struct ZooKeeperEnsembleStatus {
     /// `MemoryUnlimited`, `UpdateFailing`,
     /// `ObserversIdle`, `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`,
     /// `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`,
-    /// `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
+    /// `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`, `WritesHeld`.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
 

@@ -255,6 +255,10 @@ pub struct Answer {
     pub home: Option<zoo::site::HomeContact>,
     /// The members of sites that it has heard.
     pub visits: Vec<zoo::site::Visit>,
+    /// On a site: what its home has said about itself.
+    pub household: Option<zoo::home::Household>,
+    /// True if it would refuse writes as the leader.
+    pub holds_writes: bool,
     /// True if it is Apache's server, which cannot hand over on request.
     pub is_apache: bool,
     /// True if it is our server, of a release before [`zoo::FLOOR`].

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use zoo::site::{Admission, HomeContact, Reception, SITE_DIR};
+use zoo::site::{Admission, FORMER_HOME, HomeContact, MemberState, Reception, SITE_DIR};
 
 use super::{Answer, Observed, State};
-use crate::crd::sites::{Home, SiteSpec, SiteStatus};
+use crate::crd::sites::{Home, SiteSpec, SiteState, SiteStatus};
 use crate::membership::Role;
+use crate::wanted::valid_spec::ValidSpec;
 
 /// The way to a home, and its memory of the sites.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -68,15 +69,45 @@ impl Observed {
         entries.reduce(|all, one| format!("{all},{one}"))
     }
 
-    /// Adds the keys of a site's member, whose Secret's files are in `dir`. They end with the
-    /// promotion.
+    /// Adds the keys of a site's member, whose Secret's files are in `dir`. After the promotion,
+    /// it only tells its former home.
     pub fn add_site_keys(&self, dir: &str, keys: &mut BTreeMap<String, String>) {
+        if self.follow.iter().any(|it| it.record.tells_home) {
+            keys.insert(FORMER_HOME.into(), dir.into());
+        }
         if self.home().is_some() {
             keys.insert(SITE_DIR.into(), dir.into());
             for (key, value) in SITE_DEFAULTS {
                 keys.entry(key.into()).or_insert(value.into());
             }
         }
+    }
+
+    /// True if this site has told a voter that it is promoted. The record stands in while none
+    /// runs, unless the site is only to raise an alarm.
+    pub(crate) fn is_promoted(&self, site: &SiteSpec) -> bool {
+        let answers = self.members.values().flat_map(|it| &it.answer);
+        let mut visits = answers.flat_map(|it| &it.visits);
+        let recorded = self.sites.record(&site.name).map(|it| it.state);
+        visits.any(|it| it.site == site.name && it.hello.progress.state == MemberState::Promoted)
+            || site.may_succeed() && recorded == Some(SiteState::Promoted)
+    }
+
+    /// The site that has succeeded this ensemble. Only the record counts, because the members that
+    /// are stopped for it tell nothing any more.
+    pub(crate) fn heir<'a>(&self, spec: &'a ValidSpec) -> Option<&'a SiteSpec> {
+        let state = |it: &SiteSpec| Some(self.sites.record(&it.name)?.state);
+        let mut trusted = spec.sites.iter().filter(|it| it.may_succeed());
+        trusted.find(|it| state(it) == Some(SiteState::Promoted))
+    }
+
+    /// True if home has another id than the data of a member of this site.
+    pub(crate) fn has_foreign_home(&self) -> bool {
+        let mut answers = self.members.values().flat_map(|it| &it.answer);
+        answers.any(|it| {
+            let home = it.household.as_ref().and_then(|it| it.ensemble);
+            home.zip(it.ensemble).is_some_and(|(home, own)| home != own)
+        })
     }
 
     /// What the members of a site say about their home.

@@ -13,7 +13,7 @@ use crate::membership::ServerId;
 use crate::observed::{Instance, Observed, UpdateSlot};
 use crate::plan::recovery::copies::is_quorum_lost;
 use crate::plan::safety::{self, Unsafe};
-use crate::plan::standby::site::HAS_OWN_HISTORY;
+use crate::plan::standby::site::{HAS_OWN_HISTORY, SITE_PROMOTED};
 use crate::plan::suspension::suspends;
 use crate::plan::{Plan, QUORUM_LOST, Reason, SUSPENDED, Step};
 use crate::wanted::desired::Desired;
@@ -168,6 +168,7 @@ pub(super) fn halt(spec: &ValidSpec, observed: &Observed, plan: &Plan) -> Option
         Some(Reason::Paused(_)) => None,
         Some(Reason::Suspended) => Some(SUSPENDED),
         _ if observed.must_not_lead(spec.follow.as_ref()) => Some(HAS_OWN_HISTORY),
+        _ if observed.heir(spec).is_some() => Some(SITE_PROMOTED),
         _ if recovers => Some("Recovering"),
         _ => suspends(spec, observed).then_some("Suspending"),
     }

@@ -37,6 +37,17 @@ pub(super) fn column(sites: &[SiteStatus]) -> Option<String> {
 /// Adds the condition about sites in trouble. At a site, it also explains why no client that writes
 /// can connect.
 pub(super) fn amend(observed: &Observed, sites: &[SiteStatus], facts: &mut Vec<Finding>) {
+    let voters = observed.known().into_iter().flat_map(|it| it.voters());
+    let holds = |id| Some(observed.members.get(&id)?.answer.as_ref()?.holds_writes);
+    let held = Vec::from_iter(voters.map(holds));
+    if held.contains(&Some(true)) {
+        let reason = match held.iter().all(|it| *it == Some(true)) {
+            true => "ByAllVoters",
+            false => "BySomeVoters",
+        };
+        let words = "writes are refused, because of holdWrites or a promoted site";
+        facts.push((WRITES_HELD, true, reason, words.into()));
+    }
     let troubled = || sites.iter().filter(|it| it.state.is_trouble());
     let Some(first) = troubled().next() else {
         return;
@@ -45,6 +56,7 @@ pub(super) fn amend(observed: &Observed, sites: &[SiteStatus], facts: &mut Vec<F
         SiteState::Behind => "SiteBehind",
         SiteState::NotFollowing => CATCHING_UP,
         SiteState::NeedsSecret => "SiteNeedsSecret",
+        SiteState::Promoted => "SitePromoted",
         SiteState::NoContact | SiteState::InSync | SiteState::Waiting => "SiteNoContact",
     };
     let words = Vec::from_iter(troubled().map(finding)).join("; ");
@@ -62,7 +74,7 @@ pub(super) fn advice(sites: &[SiteStatus]) -> impl Iterator<Item = Advice> {
             SiteState::InSync | SiteState::Waiting => return None,
             SiteState::NeedsSecret => (Cause::SiteNeedsSecret, Remedy::CopySecret),
             SiteState::NoContact | SiteState::Behind => (Cause::SiteBehind, Remedy::CheckLink),
-            SiteState::NotFollowing => (Cause::SiteBehind, Remedy::ReadLogs),
+            SiteState::NotFollowing | SiteState::Promoted => (Cause::SiteBehind, Remedy::ReadLogs),
         };
         let advice = Advice::new(cause, finding(site)).about(&site.secret_name);
         let advice = advice.offer(&[remedy]);
@@ -70,7 +82,15 @@ pub(super) fn advice(sites: &[SiteStatus]) -> impl Iterator<Item = Advice> {
             SILENT_AT_HOME => {
                 advice.note("if it is gone or has no members, remove it from spec.sites")
             }
-            REFUSING | OTHER_IDS => advice.note(PROMOTE_OR_DISCARD),
+            SILENT_AND_OUTDATED => advice.note(
+                "a member must run there to report it; otherwise remove the site from spec.sites",
+            ),
+            REFUSING => advice.note(&format!(
+                "to keep the site's data, export it, or stop home and promote the site. {DISCARD}"
+            )),
+            OTHER_IDS | FOREIGN => advice.note(&format!(
+                "if the Secret is right, export what you need of the site's data. {DISCARD}"
+            )),
             _ => advice,
         })
     })
@@ -115,7 +135,7 @@ impl Reading {
         match self.progress.state {
             MemberState::Refusing => true,
             MemberState::InSync | MemberState::Behind | MemberState::CutOff => is_old,
-            MemberState::Joining | MemberState::Leaving => false,
+            MemberState::Joining | MemberState::Leaving | MemberState::Promoted => false,
         }
     }
 }
@@ -147,6 +167,7 @@ fn at_home(spec: &ValidSpec, observed: &Observed, site: &SiteSpec, now: Now) -> 
     let former = spec.former_ids_of(&site.name).filter(|_| !has_moved);
     status.former_ids = former.map(ids_text).collect();
     let (state, words) = match status.state {
+        _ if observed.is_promoted(site) => (SiteState::Promoted, PROMOTED),
         _ if spec.suspended => (SiteState::Waiting, "home is suspended"),
         _ if status.ids.is_none() => (SiteState::Waiting, NO_IDS),
         _ if status.address.is_none() => (SiteState::Waiting, NO_ADDRESS),
@@ -206,6 +227,9 @@ fn at_site(spec: &ValidSpec, observed: &Observed, home: &Home, now: Now) -> Site
     let is_idle = spec.suspended || spec.voters.replicas + spec.observers.replicas == 0;
     let (state, words) = match (status.state, &spec.secret_problem) {
         _ if is_idle => (SiteState::Waiting, "no member is meant to run"),
+        (state, _) if state != SiteState::InSync && observed.has_foreign_home() => {
+            (SiteState::NeedsSecret, FOREIGN)
+        }
         _ if has(Reception::Refused) && !has_admitted_id => (SiteState::NotFollowing, OTHER_IDS),
         _ if has(Reception::Refused) => (SiteState::NeedsSecret, REFUSED),
         _ if has(Reception::Untrusted) => (SiteState::NeedsSecret, UNTRUSTED),
@@ -270,6 +294,7 @@ fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> Site
 }
 
 pub(super) const SITE_TROUBLE: &str = "SiteTrouble";
+pub(super) const WRITES_HELD: &str = "WritesHeld";
 pub(super) const CATCHING_UP: &str = "SiteNotFollowing";
 /// Members report every second, and need a few to find another voter.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
@@ -278,11 +303,13 @@ const SILENT: &str = "its members and home do not hear each other";
 const SILENT_AT_HOME: &str = "home does not hear its members";
 const SOME_BEHIND: &str =
     "some of its members are cut off or catching up, and have old data; the others keep up";
-const REFUSING: &str = "home has lost data, so its members keep theirs, and do not follow";
-const OTHER_IDS: &str =
-    "home has given it other server ids and may have lost data, so its members keep theirs";
-const PROMOTE_OR_DISCARD: &str = "to keep the site's data, stop home and promote the site. To discard it, remove \
-    follow.allowPromotion, and scale the site to 0 and back with storage.whenScaledDown: Delete";
+const REFUSING: &str =
+    "home lacks writes that its members have, so they keep them, and do not follow";
+const OTHER_IDS: &str = "its Secret has other server ids than its members, so they keep their data";
+const FOREIGN: &str = "its Secret leads to another ensemble than the one that its data is from, so its members keep that";
+const PROMOTED: &str = "it was promoted, and takes writes of its own";
+const DISCARD: &str = "To discard it, remove follow.allowPromotion, and scale the site to 0 and back with \
+    storage.whenScaledDown: Delete";
 const NO_LEADER: &str = "home has no leader";
 const BEHIND: &str =
     "its data is more than 15 s old, because the link or its members are slower than the writes";

@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 
 use super::availability::PODS_STARTING;
-use super::sites::{CATCHING_UP, SITE_TROUBLE};
+use super::sites::{CATCHING_UP, SITE_TROUBLE, WRITES_HELD};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{Health, Summary};
 use crate::observed::Observed;
 use crate::plan::safety::healthy_voters;
-use crate::plan::standby::site::HAS_OWN_HISTORY;
+use crate::plan::standby::site::{HAS_OWN_HISTORY, SITE_PROMOTED};
 use crate::plan::take_over::status::{KEPT, OLD_STATEFUL_SET};
 use crate::plan::{QUORUM_LOST, SUSPENDED};
 use crate::wanted::valid_spec::ValidSpec;
@@ -52,8 +52,9 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
     let site = holds(SITE_TROUBLE);
     let by_urgency = [
         (
-            stalled
-                .filter(|it| [QUORUM_LOST, "SeedFailed", HAS_OWN_HISTORY].contains(&&*it.reason)),
+            stalled.filter(|it| {
+                [QUORUM_LOST, "SeedFailed", HAS_OWN_HISTORY, SITE_PROMOTED].contains(&&*it.reason)
+            }),
             Health::Down,
         ),
         (
@@ -62,6 +63,7 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
         ),
         (fails("Available").filter(|_| has_served), Health::Down),
         (holds(WRITES_LOST), Health::Warning),
+        (holds(WRITES_HELD), Health::Warning),
         (
             holds(MEMORY_PRESSURE).filter(|it| it.reason == MEMORY_FULL),
             Health::Warning,

@@ -178,16 +178,17 @@ impl<'a> Source<'a> {
         let until = restore?.until.as_deref();
         Some(match &restore?.url {
             Some(url) => Self::Url(url, until),
-            None => Self::Own(
-                backup?,
-                restore?.history.or(record.history),
-                until,
-            ),
+            None => Self::Own(backup?, restore?.history.or(record.history), until),
         })
     }
 
     /// The arguments that seed the first voter from it.
-    pub fn seed_args(self, own: Option<&Backup>, record: &RecoveryStatus, place: &SeedPlace<'_>) -> Vec<String> {
+    pub fn seed_args(
+        self,
+        own: Option<&Backup>,
+        record: &RecoveryStatus,
+        place: &SeedPlace<'_>,
+    ) -> Vec<String> {
         let (source, until) = match self {
             Self::Member(_) => (place.from.into(), None),
             Self::Own(backup, history, until) => {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use zoo::history::{self, AT_LEAST, ENSEMBLE};
-use zoo::keys::{LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
+use zoo::keys::{HOLD_WRITES, LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 use zoo::site::SITES;
 
 use crate::crd::recovery::HistoryStatus;
@@ -72,9 +72,10 @@ enum Source {
 
 /// Moving a key to [`Source::Manifest`] changes the hash of templates that have it, and so restarts
 /// their members at the operator's upgrade.
-const KEYS: [(&str, Source); 7] = [
+const KEYS: [(&str, Source); 8] = [
     (SITES, Source::Operator(|it, _, _| it.sites.map(Into::into))),
     (LOG_LEVEL, Source::Manifest),
+    (HOLD_WRITES, Source::Manifest),
     (SESSION_GRACE, Source::Either(session_grace)),
     (ZONE, Source::Operator(zone)),
     (NEAR_SERVERS, Source::Operator(near_servers)),

@@ -48,6 +48,16 @@ impl ValidSpec {
             let former = record.former_ids.iter().filter_map(named);
             self.former_site_ids.extend(former);
         }
+        // A promoted site takes over its home's other sites as they are.
+        let inherited = status.iter().flat_map(|it| &it.follow);
+        for (name, ids) in inherited.flat_map(|it| &it.other_sites) {
+            let is_free = |ids: &RangeInclusive<u8>| {
+                !ids.clone().any(|id| self.reserves(ServerId(id.into())))
+            };
+            if let Some(ids) = zoo::site::ids(ids).filter(is_free) {
+                self.site_ids.entry(name.clone()).or_insert(ids);
+            }
+        }
         let members = status.iter().flat_map(|it| &it.members).map(|it| it.id);
         let taken: BTreeSet<u32> = members.collect();
         for site in self.sites.clone() {
@@ -68,6 +78,8 @@ impl ValidSpec {
             self.former_site_ids.extend(former);
             self.site_ids.extend(ids.map(|it| (site.name, it)));
         }
+        let is_listed = |name: &String| self.sites.iter().any(|it| it.name == *name);
+        self.site_ids.retain(|name, _| is_listed(name));
     }
 
     /// The ranges that a site has had, and may still use.
@@ -117,6 +129,8 @@ impl ValidSpec {
                 .flat_map(|it| &it.initial)
                 .all(|it| !it.voters.is_empty()),
         };
+        // It waits for the promotion.
+        self.backup.take_if(|_| is_standby);
         if is_standby && !has_voters {
             self.voters.replicas = 0;
         }

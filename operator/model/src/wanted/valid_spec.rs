@@ -239,6 +239,14 @@ impl ValidSpec {
         Source::of(record, self.backup.as_ref(), self.restore.as_ref())
     }
 
+    /// Takes from an invalid manifest what must count all the same. Who asks for a pause works on
+    /// the ensemble by hand. Who tells it to follow has another home already.
+    pub fn heed(&mut self, invalid: &crate::crd::ZooKeeperEnsembleSpec) {
+        self.paused |= invalid.update_policy.pause;
+        let is_told_to_follow = invalid.follow.iter().any(|it| it.promote_at.is_none());
+        self.suspended |= is_told_to_follow && self.follow.is_none() && !self.sites.is_empty();
+    }
+
     /// True if the members need the image with Kerberos.
     pub fn uses_kerberos(&self) -> bool {
         self.sasl.iter().any(|it| it.kerberos_principal.is_some())

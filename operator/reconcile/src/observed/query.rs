@@ -88,6 +88,8 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             standby: position_in(&srvr),
             home: HomeContact::find(&srvr),
             visits: Visit::all_in(&srvr),
+            household: zoo::home::Household::find(&srvr),
+            holds_writes: Srvr(&srvr).holds_writes(),
             is_apache: Srvr(&srvr).release().is_none(),
             is_below_floor: Srvr(&srvr).is_below_floor(),
             is_shutting_down: Srvr(&srvr).is_shutting_down(),

@@ -14,6 +14,7 @@ use super::secret::{AccessSecret, cancel_request};
 use super::tree;
 use crate::contact::close;
 use crate::crd::ZooKeeperEnsemble;
+use crate::crd::follow::zxid_in;
 use crate::crd::sharing::{SubtreeRetention, ZooKeeperAccess, ZooKeeperAccessStatus};
 use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::EnsembleApi;
@@ -183,6 +184,9 @@ async fn hand_out<M>(
     let quota = quota(cx.spec, &spec.quota);
     host.run(tree::grant(&host.session, tenant, &proof, quota))
         .await?;
+    if let Some(zxid) = promoted_at(&cx.ensemble) {
+        host.run(tree::adopt(&host.session, tenant, zxid)).await?;
+    }
     secret.write(cx, files).await?;
     Ok(ZooKeeperAccessStatus {
         conditions: Vec::new(),
@@ -223,6 +227,11 @@ async fn pass_on(
         secret_name: Some(secret.name()),
         quota: None,
     })
+}
+
+fn promoted_at(ensemble: &ZooKeeperEnsemble) -> Option<u64> {
+    let record = ensemble.status.as_ref()?.follow.as_ref();
+    zxid_in(&record.filter(|it| !it.is_standby())?.zxid)
 }
 
 fn is_site(ensemble: &ZooKeeperEnsemble) -> bool {
@@ -295,9 +304,10 @@ async fn finish<M>(
 }
 
 /// Withdraws each grant whose access is deleted or not allowed. That includes those that a restored
-/// backup has brought back.
+/// backup has brought back, but not those of a former home: their accesses were in its cluster.
 async fn lock_out_others(host: &Host<'_>, accesses: &[ZooKeeperAccess]) -> Result<(), NotReady> {
     let (cx, mut outcome) = (host.cx, Ok(()));
+    let inherited = promoted_at(&cx.ensemble).unwrap_or_default();
     let stays = |it: &ZooKeeperAccess| {
         it.metadata.deletion_timestamp.is_none() && ensemble_of(it) == Key::of(&cx.ensemble)
     };
@@ -306,7 +316,7 @@ async fn lock_out_others(host: &Host<'_>, accesses: &[ZooKeeperAccess]) -> Resul
         .filter(|it| stays(it))
         .filter_map(tenant_of)
         .collect();
-    for tenant in host.run(tree::admitted(&host.session)).await? {
+    for tenant in host.run(tree::admitted(&host.session, inherited)).await? {
         let checked = async {
             if tenant.check_allowed(cx.spec).is_ok()
                 && (known.contains(&tenant)

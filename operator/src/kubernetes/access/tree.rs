@@ -5,15 +5,16 @@
 //! /search                                  marked as the operator's
 //! /search/solr                             the subtree
 //! /zookeeper/quota/search/solr/…           its limits and usage
-//! /zookeeper/grants/access.search.solr     the subtree and its identity; without the identity once that is withdrawn
-//! /zookeeper/grants/issued.search.solr     a certificate cannot be revoked, so this keeps its subject confined for good
+//! /zookeeper/grants/access.search.solr     the subtree and its identity; without the identity once
+//! that is withdrawn /zookeeper/grants/issued.search.solr     a certificate cannot be revoked, so
+//! this keeps its subject confined for good
 //! ```
 
 use futures::future::join_all;
 use node_client::{Acl, Client, CreateMode, CreateOptions, Error, ErrorCode, Id, perms};
 
 use crate::crd::sharing::Quota;
-use crate::tenant::Tenant;
+use crate::tenant::{GRANT_PREFIX, GRANTS, Tenant};
 
 /// False if the tenant's subtree may hold somebody else's data. It does not if the node of its
 /// namespace is the operator's, or if the subtree is newer than the time, in ms, since which it has
@@ -119,12 +120,24 @@ fn grant_text(tenant: &Tenant, identity: &str) -> String {
     format!("{}\n{identity}", tenant.path())
 }
 
-/// The tenants whose grant has an identity.
-pub(super) async fn admitted(zk: &Client) -> Result<Vec<Tenant>, Error> {
+/// Makes a grant from before the promotion at this zxid this ensemble's own.
+pub(super) async fn adopt(zk: &Client, tenant: &Tenant, promoted_at: u64) -> Result<(), Error> {
+    let (data, stat) = zk.get(&grant_node(tenant)).await?;
+    if stat.mzxid.0.cast_unsigned() <= promoted_at {
+        zk.set(&grant_node(tenant), data, Some(stat.version))
+            .await?;
+    }
+    Ok(())
+}
+
+/// The tenants whose grant has an identity, and was written after this zxid.
+pub(super) async fn admitted(zk: &Client, after: u64) -> Result<Vec<Tenant>, Error> {
     let mut all = Vec::new();
     for name in children(zk, GRANTS).await? {
         if let Some(tenant) = name.strip_prefix(GRANT_PREFIX).and_then(Tenant::of_user)
-            && read(zk, &grant_node(&tenant)).await? != Some(tenant.path())
+            && let Some((data, stat)) = if_there(zk.get(&grant_node(&tenant)).await)?
+            && data != tenant.path()
+            && stat.mzxid.0.cast_unsigned() > after
         {
             all.push(tenant);
         }
@@ -267,8 +280,6 @@ fn quota_node(path: &str) -> String {
 
 /// The data of a namespace's node.
 pub(super) const MARK: &str = "ZooKeeperAccess";
-const GRANTS: &str = "/zookeeper/grants";
-const GRANT_PREFIX: &str = "access.";
 const NO_SUBTREE: &str = "-";
 const NOTHING: i32 = 0;
 const DELETES_IN_FLIGHT: usize = 200;

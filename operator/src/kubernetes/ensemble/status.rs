@@ -108,15 +108,14 @@ pub(crate) fn accepted(
         return Ok(None);
     };
     let before: ValidSpec = serde_json::from_str(text)?;
-    Ok(Some(ValidSpec {
+    let mut spec = ValidSpec {
         name: ensemble.name_any(),
         namespace: ensemble.namespace().unwrap_or_default(),
         generation: ensemble.metadata.generation,
-        // A user who asks for a pause works on the ensemble by hand, so the pause counts even if
-        // the rest of the manifest is invalid.
-        paused: before.paused || ensemble.spec.update_policy.pause,
         ..before
-    }))
+    };
+    spec.heed(&ensemble.spec);
+    Ok(Some(spec))
 }
 
 /// The events for what has changed from one status to the next.

@@ -120,6 +120,8 @@ pub struct Prep {
     grants: ProposedGrants,
     reached: Option<Limit>,
     restorer: Restorer,
+    /// True while no client may change a znode.
+    pub(super) holds_writes: bool,
 }
 
 /// The context of one check.
@@ -164,6 +166,7 @@ impl Prep {
             grants: ProposedGrants::default(),
             reached: None,
             restorer: Restorer::default(),
+            holds_writes: false,
         }
     }
 
@@ -238,6 +241,9 @@ impl Prep {
     ) -> Txn {
         if let Some(why) = refusal(request, owner, sessions) {
             return error(why);
+        }
+        if self.holds_writes && owner.is_some() && changes_znodes(request.op) {
+            return error(ErrorCode::NOT_READ_ONLY);
         }
         let Some(decoded) = self.decode(request) else {
             return error(ErrorCode::MARSHALLING_ERROR);
@@ -357,6 +363,13 @@ fn refusal(
         SessionCheck::Expired => Some(ErrorCode::SESSION_EXPIRED),
         SessionCheck::Moved => Some(ErrorCode::SESSION_MOVED),
     }
+}
+
+fn changes_znodes(op: OpCode) -> bool {
+    !matches!(
+        op,
+        OpCode::CreateSession | OpCode::CloseSession | OpCode::Reconfig
+    )
 }
 
 /// The transaction of a request that failed.

@@ -234,7 +234,7 @@ impl Check<'_> {
             }
             for (path, bytes) in &demand.bookings {
                 let accounts = ledger.accounts(tree, path);
-                match *bytes < 0 || is_modest && tally.used > limit {
+                match *bytes < 0 || tally.used > limit {
                     true => ledger.book(&accounts, *bytes, left),
                     false => ledger.spend_credit(&accounts, *bytes),
                 }

@@ -54,9 +54,6 @@ impl PeerCore {
     /// own. No promise keeps an observer from a deposed leader, and it would take that one's short
     /// history for a loss.
     pub(crate) fn doubts(&self, now: Time, leader: ServerId, epoch: Epoch) -> bool {
-        epoch < self.epochs.current
-            && self.guarded().is_some()
-            && !self.has_outlasted(now, leader)
-            && !mutant!(ObserversTrustOlderLeaders)
+        epoch < self.epochs.current && self.guarded().is_some() && !self.has_outlasted(now, leader)
     }
 }

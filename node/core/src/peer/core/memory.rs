@@ -41,6 +41,8 @@ pub(crate) struct Elections {
     pub(crate) refusals: u32,
     /// Leaders that this server has lost, each with the time until which it does not vote for them.
     pub(crate) avoided: BTreeMap<ServerId, Time>,
+    /// The leader behind a master that has fallen silent, and until when it is no master.
+    pub(crate) last_leader: Option<(ServerId, Time)>,
     /// The voter that the last leader has handed over to, until the next election takes it, and
     /// until when to wait for that voter.
     pub(crate) successor: Option<(ServerId, Time)>,
@@ -63,6 +65,7 @@ impl Elections {
             refused: None,
             refusals: 0,
             avoided: BTreeMap::new(),
+            last_leader: None,
             successor: None,
             setbacks: 0,
             slow_attempts: 0,

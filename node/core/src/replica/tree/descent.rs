@@ -8,9 +8,9 @@ impl DataTree {
     ///
     /// Every change counts in a version, so the versions must explain all differences. A busy
     /// stranger may have high versions, too. So a tree without any of our persistent nodes counts
-    /// as a stranger, although clients may have deleted them all.
+    /// as a stranger, unless it `is_kin` by its ensemble's id: clients may have deleted them all.
     #[must_use]
-    pub fn lost_in(&self, later: &Self) -> Option<String> {
+    pub fn lost_in(&self, later: &Self, is_kin: bool) -> Option<String> {
         if mutant!(StandbyTakesAnySnapshot) {
             return None;
         }
@@ -38,7 +38,7 @@ impl DataTree {
         let is_stranger = top().all(|id| self.twin(id, later, NodeId::ROOT).is_none());
         top()
             .next()
-            .filter(|_| is_stranger)
+            .filter(|_| is_stranger && !is_kin)
             .map(|id| self.path_of(id))
     }
 

@@ -326,10 +326,15 @@ impl World {
         let mut tree = image.restore(&mut self.rng);
         self.damage_snapshot(id, &mut tree.replica);
         let config = config_in(tree.replica.tree());
+        let is_kin = self.is_up(id) && self.peer(id).learns_from_kin();
         let node = self.nodes.get_mut(&id).unwrap();
         let input = match node.standby {
             Standby::Following
-                if let Some(path) = node.tree.replica.tree().lost_in(tree.replica.tree()) =>
+                if let Some(path) = node
+                    .tree
+                    .replica
+                    .tree()
+                    .lost_in(tree.replica.tree(), is_kin) =>
             {
                 Input::SnapshotLacks { link, path }
             }

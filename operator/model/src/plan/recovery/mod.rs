@@ -134,8 +134,9 @@ pub(super) fn restore(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) ->
     let (backup, shipper) = (spec.backup.as_ref(), observed.backup.shipper.as_ref());
     let history = shipper.and_then(|it| it.history);
     let is_chosen = spec.restore.as_ref().is_some_and(|it| it.history.is_some());
-    let is_abandoned =
-        history.is_some() && !is_chosen && backup.is_some_and(|it| it.spec.abandon_history == history);
+    let is_abandoned = history.is_some()
+        && !is_chosen
+        && backup.is_some_and(|it| it.spec.abandon_history == history);
     let bucket = backup
         .filter(|_| !is_abandoned)
         .map_or(Bucket::Empty, |_| observed.backup.bucket());

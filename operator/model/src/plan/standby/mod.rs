@@ -22,7 +22,8 @@ use crate::wanted::valid_spec::ValidSpec;
 use site::SiteWait;
 
 /// Stops an ensemble that is told to follow, but has a history of its own. The usual case is a
-/// former home on its old volumes: it would take writes that the new one never gets.
+/// former home on its old volumes: it would take writes that the new one never gets. So would a
+/// home whose site was promoted.
 pub(super) fn keep_from_leading(spec: &ValidSpec, _: &Rollout<'_>, observed: &Observed) -> Verdict {
     let wait = Verdict::Wait(Reason::Site(SiteWait::OwnHistory(
         spec.namespace.clone(),
@@ -32,6 +33,14 @@ pub(super) fn keep_from_leading(spec: &ValidSpec, _: &Rollout<'_>, observed: &Ob
         return match suspension::stop(observed, |_, _| true) {
             Verdict::Do(stop) => Verdict::Do(stop),
             Verdict::Pass | Verdict::Wait(_) => wait,
+        };
+    }
+    if let Some(heir) = observed.heir(spec) {
+        return match suspension::stop(observed, |_, _| true) {
+            Verdict::Do(stop) => Verdict::Do(stop),
+            Verdict::Pass | Verdict::Wait(_) => {
+                Verdict::Wait(Reason::Site(SiteWait::Succeeded(heir.name.clone())))
+            }
         };
     }
     // A promoted site has lost its status, so its manifest was read as that of a site without

@@ -5,8 +5,10 @@
 //! cannot begin one. An ensemble whose own history was deleted is new again.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use zoo::site::Reception;
 
 use crate::crd::ZooKeeperEnsembleStatus;
+use crate::crd::sites::ids_text;
 use crate::crd::standby::{FollowSpec, FollowState, FollowStatus, zxid_in};
 use crate::membership::ServerId;
 use crate::observed::standby::{FOLLOWING, Follow, is_standby_file};
@@ -68,15 +70,27 @@ impl Observed {
     }
 
     /// Records the home of a site. Members whose ids it no longer offers make way for new ones.
-    /// They stay while they may have the best copy: home may have begun anew, with an empty tree.
+    /// They stay while none follows, or home refuses them: they serve the readers, and may have
+    /// writes that a new home lacks.
     pub(crate) fn set_home(&mut self, spec: &ValidSpec) {
-        if let Some(follow) = &mut self.follow {
-            follow.record.home.clone_from(&spec.home);
+        let answers = self.members.values().flat_map(|it| &it.answer);
+        let serving = answers.filter(|it| it.state == State::Observer);
+        let household = serving.clone().find_map(|it| it.household.clone());
+        let follows = serving.count() > 0;
+        if let Some(Follow { record, .. }) = &mut self.follow {
+            record.home.clone_from(&spec.home);
+            if let Some((household, home)) = household.zip(spec.home.as_ref()) {
+                record.home_ensemble = household.ensemble.map(|id| format!("{id:#x}"));
+                let others = household.sites.into_iter().filter(|it| it.0 != home.site);
+                record.other_sites = others.map(|(name, ids)| (name, ids_text(&ids))).collect();
+            }
         }
-        if self.home().is_some() && safety::confirmed(self).is_ok() {
+        if self.home().is_some() && follows && safety::confirmed(self).is_ok() {
             let ids = self.ids_for_members(spec.follow.as_ref());
             for (id, member) in &mut self.members {
-                if !ids.contains(&id.0) {
+                let contact = member.answer.as_ref().and_then(|it| it.home);
+                let is_refused = contact.is_some_and(|it| it.reply.reception == Reception::Refused);
+                if !ids.contains(&id.0) && !is_refused {
                     member.outgoing.get_or_insert(Outgoing::Requested);
                 }
             }

@@ -16,6 +16,8 @@ pub enum SiteWait {
     /// The manifest says to follow, but the volumes have a history of their own. With the
     /// ensemble's namespace and name.
     OwnHistory(String, String),
+    /// This site of the ensemble was promoted.
+    Succeeded(String),
 }
 
 impl SiteWait {
@@ -25,6 +27,7 @@ impl SiteWait {
             Self::Home => "NotFollowing",
             Self::TooFewIds(_) => "NoFreeServerId",
             Self::OwnHistory(..) => HAS_OWN_HISTORY,
+            Self::Succeeded(_) => SITE_PROMOTED,
         }
     }
 
@@ -38,6 +41,15 @@ impl SiteWait {
                 let finding = format!("home allows {most} members, by the site's maxMembers there");
                 Advice::new(Cause::NoFreeId, finding).offer(&[Remedy::CorrectSpec])
             }
+            Self::Succeeded(site) => Advice {
+                remedies: vec![Remedy::ResolveConflict],
+                ..Advice::new(
+                    Cause::Conflict,
+                    format!(
+                        "site {site} was promoted, so no member may run: there would be two homes. To become a site of the new one, set spec.follow. To go on as home all the same, remove {site} from spec.sites"
+                    ),
+                )
+            },
             Self::OwnHistory(namespace, name) => {
                 let finding = format!(
                     "{OWN_HISTORY}. To keep that data, remove spec.follow. To follow, delete it: kubectl -n {namespace} delete pvc -l zookeeper.ensemble.dev/ensemble={name},zookeeper.ensemble.dev/id (with local, the folders member-*)"
@@ -60,5 +72,6 @@ impl fmt::Display for SiteWait {
     }
 }
 
+pub(crate) const SITE_PROMOTED: &str = "SitePromoted";
 pub(crate) const HAS_OWN_HISTORY: &str = "HasOwnHistory";
 pub(crate) const OWN_HISTORY: &str = "spec.follow is set, but the volumes have a history of their own, so no member may run: it would accept writes that the source never gets";

@@ -23,7 +23,7 @@ pub(crate) fn record(
     // It may have had a history of its own, whose volumes are gone.
     status.membership = None;
     if plan.next == Some(Step::PromoteStandby) {
-        record.state = FollowState::Promoted;
+        (record.state, record.tells_home) = (FollowState::Promoted, record.home.is_some());
         status.membership.clone_from(&status.initial);
         // Only a voter can lead, and the others are truncated to the leader's history. So an
         // observer that is ahead votes at first. The rules for a surplus voter then take that back.

@@ -158,7 +158,7 @@ fn is_owned(key: &str, owned: &str) -> bool {
 
 /// Keys that the operator manages, and why. A name that ends in `.` stands for all keys that begin
 /// with it.
-const OWNED: [(&str, &str); 39] = [
+const OWNED: [(&str, &str); 40] = [
     ("ssl.", TLS),
     ("sslQuorum", TLS),
     ("portUnification", TLS),
@@ -187,6 +187,7 @@ const OWNED: [(&str, &str); 39] = [
     ("group.", MAJORITY),
     ("weight.", MAJORITY),
     ("site.dir", SITES),
+    ("site.formerHome", SITES),
     ("sites", SITES),
     ("sites.port", SITES),
     ("dynamicConfigFile", RECONFIG),

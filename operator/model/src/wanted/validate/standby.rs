@@ -86,8 +86,8 @@ fn check_other_fields(
         ),
         (
             "backup",
-            spec.backup.is_some(),
-            "back up the source, and add this after the promotion",
+            spec.backup.is_some() && !has_voters,
+            "it would wait for a promotion, which needs allowPromotion",
         ),
         (
             "restore",

@@ -84,6 +84,11 @@ impl Learner {
         has_seat
     }
 
+    pub(crate) fn is_kin(&self, core: &PeerCore) -> bool {
+        let offered = self.identity.offered.as_ref();
+        offered.is_some_and(|it| it.ensemble.is_same_as(core.identities.own.ensemble))
+    }
+
     /// A committed transaction of this server that the leader lacks. The two share no more than
     /// `shared`.
     pub(super) fn missing_commit(&self, core: &PeerCore, shared: Zxid) -> Option<Zxid> {

@@ -77,6 +77,10 @@ impl Search {
         let is_up = |id: &ServerId| {
             core.elections.links.get(id) != Some(&false)
                 && !core.avoids(now, *id)
+                && core
+                    .elections
+                    .last_leader
+                    .is_none_or(|(it, until)| it != *id || until <= now)
                 && !core.lag.avoids(now, *id)
         };
         let up: Vec<_> = all.iter().copied().filter(is_up).collect();

@@ -41,6 +41,8 @@ pub(crate) struct ObserverMaster {
     requests: Requests,
     /// Sessions for the next report to the leader.
     heard: Vec<SessionTimeout>,
+    /// The sessions of the observers that it has lost since then.
+    lost: Vec<(LinkId, Sessions)>,
 }
 
 #[derive(Debug)]
@@ -60,6 +62,7 @@ impl ObserverMaster {
             observers: BTreeMap::new(),
             requests: Requests::default(),
             heard: Vec::new(),
+            lost: Vec::new(),
         }
     }
 
@@ -94,7 +97,7 @@ impl ObserverMaster {
     pub(crate) fn link_down(&mut self, link: LinkId) {
         self.unidentified.remove(&link);
         if let Some(observer) = self.observers.remove(&link) {
-            self.heard.extend(observer.sessions.abandon());
+            self.lost.push((link, observer.sessions));
         }
     }
 

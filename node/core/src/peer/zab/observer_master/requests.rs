@@ -46,14 +46,14 @@ impl Requests {
             // The leader judges it. The server may have been with another master since the
             // handshake.
             Forward::Request(it) if it.route != Route::NONE => {}
-            Forward::Request(it) => {
-                return self
-                    .owners
-                    .get(&it.session)
-                    .is_none_or(|owner| *owner == requester);
-            }
+            Forward::Request(it) => return self.may_write(requester, it.session),
         }
         true
+    }
+
+    fn may_write(&self, requester: Requester, session: SessionId) -> bool {
+        let owner = self.owners.get(&session);
+        owner.is_none_or(|owner| *owner == requester)
     }
 
     fn requester_of(&mut self, answer: &Packet) -> Option<Requester> {
@@ -86,7 +86,12 @@ impl ObserverMaster {
         );
     }
 
-    /// The same for an observer's client.
+    /// True if it drops this site's writes for a session, because the client has left it.
+    pub(crate) fn drops_writes(&self, link: LinkId, session: SessionId) -> bool {
+        !self.requests.may_write(Requester::Observer(link), session)
+    }
+
+    /// Sends the leader a message for an observer's client.
     pub(super) fn ask(&mut self, link: LinkId, forward: Forward, effects: &mut Effects) {
         let Some(observer) = self.observers.get_mut(&link) else {
             return;

@@ -37,12 +37,20 @@ impl Sessions {
     }
 
     /// Gives the clients of a lost observer their full timeouts to find another server. The leader
-    /// allows none more than that.
-    pub(super) fn abandon(self) -> impl Iterator<Item = SessionTimeout> {
-        self.due.into_keys().map(|session| SessionTimeout {
-            session,
-            timeout_ms: i32::MAX,
-        })
+    /// allows none more than that, and a site's none more than its late reports would get.
+    fn abandon(self, now: Time, link: LinkId) -> impl Iterator<Item = SessionTimeout> {
+        self.due
+            .into_iter()
+            .map(move |(session, (due, timeout_ms))| {
+                let left_ms = link
+                    .report_deadline(due, timeout_ms)
+                    .0
+                    .saturating_sub(now.0);
+                SessionTimeout {
+                    session,
+                    timeout_ms: i32::try_from(left_ms.max(1)).unwrap_or(i32::MAX),
+                }
+            })
     }
 
     fn extend(&mut self, now: Time, heard: SessionTimeout) {
@@ -97,6 +105,9 @@ impl ObserverMaster {
     /// enough for one that is overdue: the leader then waits for the next report.
     pub(crate) fn add_to_report(&mut self, now: Time, report: &mut Vec<SessionTimeout>) {
         report.append(&mut self.heard);
+        for (link, sessions) in self.lost.drain(..) {
+            report.extend(sessions.abandon(now, link));
+        }
         for (link, observer) in &mut self.observers {
             let Sessions { due, by_time, .. } = &mut observer.sessions;
             let overdue = by_time.iter().take_while(|(at, _)| *at <= now);

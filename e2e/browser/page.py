@@ -90,6 +90,35 @@ def check_accessibility(page):
     print("axe-core finds nothing in light, in dark and on a phone")
 
 
+def draw_every_verdict(page):
+    """Lets the page receive its own ensemble again, with each health and each cause that the operator knows."""
+    page.evaluate("link.source.onmessage = () => { link.heardAt = Date.now() }")
+    show = """([health, cause, ageMs]) => {
+        const [ensemble] = ensembles.values();
+        ensemble.verdict = { health, headline: `It is ${health}`, reason: "Any" };
+        ensemble.problems = [{ message: "a problem" }];
+        ensemble.observedAtMs = now() - ageMs;
+        ensemble.status.leaderChanges.history.at(-1).cause = cause;
+        draw();
+    }"""
+    causes = page.evaluate("link.causes")
+    assert causes["move"]["isPlanned"]
+    healths = ["Healthy", "Progressing", "Suspended", "Warning", "Down", "Unknown"]
+    for size in [WALL, PHONE]:
+        page.set_viewport_size(size)
+        for health, (cause, told) in zip(healths * 2, causes.items()):
+            page.evaluate(show, [health, cause, 0])
+            expect(page.locator("#verdict")).to_have_text(f"It is {health}")
+            assert ("good" in page.locator("#hero").get_attribute("class")) == (health == "Healthy")
+            kind = "planned" if told["isPlanned"] else "unplanned"
+            expect(page.locator("#timeline .change").first).to_contain_text(f", {kind}: {told['words']}")
+            assert page.locator("#problems").bounding_box()["y"] < size["height"], "problems come first"
+        page.evaluate(show, ["Healthy", "crash", 600_000])
+        expect(page.locator("#verdict")).to_have_text("Unknown")
+        expect(page).to_have_title(re.compile("^Unknown"))
+        expect(page.locator("#leadership")).to_contain_text("10 min old")
+
+
 def take_screenshots(page, folder):
     # Let the graphs go on after the crash.
     page.wait_for_timeout(40_000)
@@ -122,6 +151,7 @@ def main(url, *members):
         if folder := os.environ.get("ZK_E2E_SCREENSHOTS"):
             take_screenshots(page, folder)
         check_accessibility(page)
+        draw_every_verdict(page)
         assert not problems, problems
         browser.close()
 

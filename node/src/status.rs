@@ -159,6 +159,8 @@ pub struct Learner {
     pub is_observer: bool,
     /// True if the configuration gives it a vote.
     pub is_voter: bool,
+    /// True if the configuration lists it at all, unlike a standby.
+    pub is_member: bool,
     /// It has received everything that was committed before this time.
     pub in_step_at: Instant,
     /// The committed transactions that it has not acknowledged, if it is a follower.

@@ -97,13 +97,12 @@ fn steps_between(from: Option<ValidSpec>, mut to: ValidSpec) -> String {
 }
 
 fn read_manifests(file: &Path) -> Result<Vec<ValidSpec>, Vec<String>> {
-    let mut input = Vec::new();
-    let bytes = match file == Path::new("-") {
-        true => std::io::stdin().read_to_end(&mut input).map(|_| input),
-        false => std::fs::read(file),
+    let text = match file == Path::new("-") {
+        true => wanted::validate::read_manifest(std::io::stdin()),
+        false => std::fs::File::open(file).and_then(wanted::validate::read_manifest),
     };
-    let bytes = bytes.map_err(|error| vec![format!("{}: {error}", file.display())])?;
-    wanted::validate::validate_all(&wanted::validate::decode(&bytes)).map_err(|problems| {
+    let text = text.map_err(|error| vec![format!("{}: {error}", file.display())])?;
+    wanted::validate::validate_all(&text).map_err(|problems| {
         problems
             .iter()
             .map(|problem| format!("{}: {problem}", file.display()))

@@ -42,7 +42,8 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Acl>> {
     parts.filter(|part| !part.is_empty()).map(entry).collect()
 }
 
-fn entry(text: &str) -> Result<Acl> {
+/// Reads exactly one entry, whatever its id holds.
+pub(crate) fn entry(text: &str) -> Result<Acl> {
     let parts = text
         .split_once(':')
         .and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once(':')?)));

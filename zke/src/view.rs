@@ -27,6 +27,8 @@ pub(crate) enum Detail {
     Stat,
     Data,
     Acl,
+    /// Apache's servers do not tell it, and close the connection of one who asks.
+    Kind,
 }
 
 /// One node. Parts that were not asked for are empty.
@@ -35,7 +37,7 @@ pub(crate) struct Entry {
     /// True if its ACL forbids reading. Then only the path is sure.
     pub(crate) is_hidden: bool,
     pub(crate) stat: Stat,
-    /// Running servers do not tell containers and nodes with a TTL from persistent ones.
+    /// Running servers tell containers and nodes with a TTL only for [`Detail::Kind`].
     pub(crate) owner: Owner,
     pub(crate) data: Option<Bytes>,
     pub(crate) acl: Option<AclList>,
@@ -199,7 +201,7 @@ fn read_stored(
         data: (detail >= Detail::Data)
             .then(|| node.data_bytes())
             .flatten(),
-        acl: (detail == Detail::Acl).then(|| node.acl().clone()),
+        acl: (detail >= Detail::Acl).then(|| node.acl().clone()),
         children: if lists { names().collect() } else { Vec::new() },
     })
 }
@@ -215,7 +217,7 @@ async fn read_live(
             path: path.clone(),
             watch: false,
         }),
-        Detail::Data | Detail::Acl => client.request(op::get(path)),
+        Detail::Data | Detail::Acl | Detail::Kind => client.request(op::get(path)),
     };
     let replies: Vec<_> = wanted.iter().map(ask).collect();
     let (mut entries, mut more) = (Vec::with_capacity(wanted.len()), Vec::new());
@@ -240,7 +242,7 @@ async fn read_live(
             if lists && stat.num_children > 0 {
                 more.push((entries.len(), client.request(op::children(path))));
             }
-            if detail == Detail::Acl {
+            if detail >= Detail::Acl {
                 more.push((
                     entries.len(),
                     client.request(Request::GetAcl { path: path.clone() }),
@@ -249,9 +251,23 @@ async fn read_live(
         }
         entries.push(entry);
     }
+    let ask = |entry: &Option<Entry>| {
+        let path = entry.as_ref().filter(|it| !it.is_hidden)?.path.clone();
+        (detail == Detail::Kind).then(|| client.request(Request::GetStoredStat { path }))
+    };
+    let kinds = Vec::from_iter(entries.iter().map(ask));
     for (index, reply) in more {
         if let Some(entry) = entries[index].take() {
             entries[index] = entry.with(reply).await?;
+        }
+    }
+    for (slot, reply) in entries.iter_mut().zip(kinds) {
+        if let Some((entry, reply)) = slot.as_mut().zip(reply) {
+            match reply.await {
+                Ok(Response::Stat(stat)) => entry.owner = Owner::decode(stat.ephemeral_owner, true),
+                Err(error) if error.code() == Some(ErrorCode::NO_NODE) => *slot = None,
+                other => bail!("cannot read the kind of {}: {other:?}", entry.path),
+            }
         }
     }
     Ok(entries)

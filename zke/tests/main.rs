@@ -7,6 +7,7 @@ mod web;
 
 mod backups;
 mod compare;
+mod copies;
 mod ensembles;
 mod formats;
 mod history;

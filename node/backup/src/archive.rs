@@ -128,12 +128,13 @@ pub(crate) fn replay(
         return Ok(());
     }
     let mut until = archive.until();
-    for record in archive.records(replica.last_zxid())? {
+    let mut records = archive.records(replica.last_zxid())?;
+    while let Some(record) = records.next() {
         let record = record?;
         // A backup's head may be behind its log.
         until = until.map(|until| until.max(record.time));
         if !point.includes(record.zxid, record.time) {
-            return Ok(());
+            return refuse_jump(archive, point, &record, records);
         }
         if record.zxid > replica.last_zxid() {
             let entry = record.decode(archive.place())?;
@@ -158,6 +159,35 @@ pub(crate) fn replay(
     };
     Err(out_of_range(archive, point, what))
 }
+
+/// Fails if the clock was ahead at `stop`, the first record after a time, and has passed that time
+/// again later. The next snapshot is later than the time, so the search ends there.
+fn refuse_jump(archive: &dyn Archive, point: Point, stop: &Record, rest: Records<'_>) -> Result<()> {
+    let Point::Time(time) = point else {
+        return Ok(());
+    };
+    let (mut end, mut not_after) = (Point::Latest.limit(), Point::Latest.limit());
+    while let Some(snapshot) = archive.snapshot(not_after)?.filter(|it| *it > stop.zxid) {
+        (end, not_after) = (snapshot, Point::Before(snapshot).limit());
+    }
+    for record in rest {
+        // Damage after the point is no reason to refuse it.
+        let Some(record) = Error::sift(record, &mut Vec::new())?.filter(|it| it.zxid <= end) else {
+            break;
+        };
+        if record.time <= time && record.time + CLOCK_SKEW < stop.time {
+            let what = format!(
+                "the leader's clock has jumped, so the times are out of order: {} has {}, and {} has {}. Name a zxid, which `history` shows",
+                stop.zxid, stop.time, record.zxid, record.time
+            );
+            return Err(out_of_range(archive, point, what));
+        }
+    }
+    Ok(())
+}
+
+/// The clocks of two leaders may differ by this much unnoticed.
+const CLOCK_SKEW: std::time::Duration = std::time::Duration::from_secs(1);
 
 pub(crate) fn load(
     cx: &Work,

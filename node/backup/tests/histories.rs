@@ -190,3 +190,30 @@ async fn a_wiped_backup_is_a_gap_and_promises_no_lost_point() {
     assert!(state.warning.unwrap().contains("was deleted"));
     model.is_in(&store.source(), model.last()).await;
 }
+
+#[tokio::test]
+async fn a_time_gives_the_right_tree_or_an_error_whatever_the_clock_has_done() {
+    for seed in 0..40 {
+        let (model, store) = (Model::new(), Store::default());
+        let (shipper, mut random) = (store.shipper(&model), fastrand::Rng::with_seed(seed));
+        shipper.back_up(model.now()).await.unwrap();
+        let (mut moments, jump_at) = (Vec::new(), random.usize(..8));
+        for step in 0..10 {
+            let right = model.now();
+            model.pass(u64::from(step == jump_at));
+            let last = model.work(1);
+            model.0.lock().now = right + Duration::from_secs(10);
+            moments.extend((step != jump_at).then_some((right + Duration::from_secs(5), last, step)));
+            if random.u8(..4) == 0 && step != jump_at {
+                shipper.back_up(model.now()).await.unwrap();
+            }
+        }
+        shipper.back_up(model.now()).await.unwrap();
+        for (time, last, step) in moments {
+            match read(&store.source(), Point::Time(time)).await {
+                Ok(tree) => assert_eq!(tree, model.tree(last), "{seed}: {time}"),
+                Err(error) => assert!(step > jump_at, "{seed}: {error}"),
+            }
+        }
+    }
+}

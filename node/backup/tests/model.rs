@@ -35,7 +35,7 @@ pub(crate) struct State {
     pub(crate) unsent: Option<Bytes>,
     /// The id of the ensemble.
     pub(crate) id: Option<u64>,
-    now: Timestamp,
+    pub(crate) now: Timestamp,
     next: Zxid,
 }
 

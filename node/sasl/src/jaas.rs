@@ -228,6 +228,8 @@ impl Input<'_> {
             let (inside, end) = match self.rest.split_at_checked(2) {
                 Some(("//", inside)) => (inside, "\n"),
                 Some(("/*", inside)) => (inside, "*/"),
+                // Java's tokenizer takes one slash for a comment, too.
+                _ if let Some(inside) = self.rest.strip_prefix('/') => (inside, "\n"),
                 _ => return,
             };
             self.rest = inside.split_once(end).map_or("", |(_, rest)| rest);

@@ -25,7 +25,8 @@ impl Default for Answered {
     fn default() -> Self {
         Self {
             op: None,
-            xid: -1,
+            // That of the handshake, as in Apache.
+            xid: 0,
             zxid: Zxid(-1),
             at_ms: 0,
             latency: [0; 3],

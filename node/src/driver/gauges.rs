@@ -300,6 +300,7 @@ impl Driver {
                 id,
                 is_observer,
                 is_voter: peer.config().is_voter(id),
+                is_member: peer.config().member(id).is_some(),
                 in_step_at: self.instant(peer.in_step_at(id).unwrap_or(self.clock.now)),
                 unacknowledged: acknowledged
                     .map(|it| committed.0.saturating_sub(it.max(&start).0).max(0)),

@@ -225,7 +225,7 @@ table! {
         Gauge, "zookeeper_node_unreached_servers", "On a voter: the other voters to which it has no election connection. It could not elect a leader with them.", |s| s.status.unreached_servers;
         Gauge, "leader_uptime", "On the leader: milliseconds since it began to lead.", |s| s.on_leader(s.ms_since(s.leadership.serving_since));
         Gauge, "learners", "On the leader: followers and observers in sync.", |s| s.on_leader(s.status.learners.len());
-        Gauge, "followers", "The same, under its name until 3.5. Solr still looks for it.", |s| s.on_leader(s.status.learners.len());
+        Gauge, "followers", "Those of them that are members, unlike a standby. Solr compares it with its own list.", |s| s.count(|it| it.is_member);
         Gauge, "synced_followers", "On the leader: followers in sync that vote.", |s| s.count(|it| !it.is_observer && it.is_voter);
         Gauge, "synced_non_voting_followers", "On the leader: followers in sync that do not.", |s| s.count(|it| !it.is_observer && !it.is_voter);
         Gauge, "synced_observers", "On the leader or an observer master: its own observers in sync.", |s| s.synced_observers();

@@ -17,6 +17,7 @@ use operator_model::wanted::render::{
     NO_NEW_HISTORY, kept_session_secret, peer_type, session_secret, super_digest,
 };
 use operator_model::wanted::valid_spec::ValidSpec;
+use operator_model::status::{Now, with_wrong_manifest, worth_writing};
 use operator_reconcile::backend::{
     Backend, BackendError, ask_all, leader_first, refuse_below_floor, removal, rewrite,
 };
@@ -59,6 +60,8 @@ pub(crate) struct LocalBackend {
     /// The object that `status.yaml` shows.
     ensemble: Option<ZooKeeperEnsemble>,
     status: ZooKeeperEnsembleStatus,
+    /// What is wrong with the manifest's file, while an earlier one is in force.
+    pub(crate) problems: Option<String>,
     /// Messages that have not been shown yet.
     notes: Vec<String>,
 }
@@ -102,6 +105,7 @@ impl LocalBackend {
             members: members.collect(),
             ensemble: None,
             status: object.and_then(|object| object.status).unwrap_or_default(),
+            problems: None,
             notes,
         };
         backend.note_other_ports();
@@ -525,12 +529,16 @@ impl Backend for LocalBackend {
         let Some(ensemble) = &mut self.ensemble else {
             return Ok(());
         };
-        let mut same_time = status.clone();
-        same_time.observed_at = ensemble
-            .status
-            .as_ref()
-            .and_then(|old| old.observed_at.clone());
-        if ensemble.status.as_ref() != Some(&same_time) {
+        let (before, now) = (&self.status, Now::now());
+        let status = &match &self.problems {
+            Some(it) => with_wrong_manifest(status, before, status.observed_generation, it, now),
+            None => status.clone(),
+        };
+        let same_time = ZooKeeperEnsembleStatus {
+            observed_at: before.observed_at.clone(),
+            ..status.clone()
+        };
+        if ensemble.status.as_ref() != Some(&same_time) || worth_writing(before, status, now) {
             let mut next = ensemble.clone();
             next.status = Some(status.clone());
             // The record of a recovery or a promotion must survive a power cut.

@@ -127,7 +127,7 @@ async fn run(options: Options) -> Result<(), StartError> {
     }
     let mut signals = Signals::new().map_err(BackendError::io("listening for signals"))?;
     loop {
-        follow(&mut manifest, backend.previous(), &mut console);
+        follow(&mut manifest, &mut backend, &mut console);
         let one_pass = one_pass(&mut passes, &manifest, &mut backend, &mut console);
         let pause = tokio::select! {
             pause = one_pass => pause,
@@ -144,7 +144,7 @@ async fn run(options: Options) -> Result<(), StartError> {
     tokio::select! {
         killed = stop => match killed.as_slice() {
             [] => console.line("stopped"),
-            killed => console.line(&format!("stopped; {} had to be killed", operator_model::plan::are(killed))),
+            killed => console.line(&format!("stopped; {} had to be killed", operator_model::plan::members(killed))),
         },
         () = signals.recv() => console.line("stopped again: killing the members"),
     }
@@ -165,16 +165,21 @@ async fn wait(pause: Duration, manifest: &Manifest, backend: &mut LocalBackend) 
 }
 
 /// Applies an edit of the manifest, or reports what is wrong with it.
-fn follow(manifest: &mut Manifest, status: &ZooKeeperEnsembleStatus, console: &mut Console) {
-    match manifest.poll(status) {
-        None => {}
-        Some(Edit::Accepted) => console.line("the manifest has changed"),
-        Some(Edit::Refused(problems)) => {
+fn follow(manifest: &mut Manifest, backend: &mut LocalBackend, console: &mut Console) {
+    let Some(edit) = manifest.poll(backend.previous()) else {
+        return;
+    };
+    backend.problems = None;
+    match edit {
+        Edit::Same => {}
+        Edit::Accepted => console.line("the manifest has changed"),
+        Edit::Refused(problems) => {
             console
                 .line("the manifest has changed but is invalid; the previous one stays in force:");
-            for problem in problems {
+            for problem in &problems {
                 console.line(&format!("  {problem}"));
             }
+            backend.problems = Some(problems.join("; "));
         }
     }
 }
@@ -232,7 +237,7 @@ async fn one_pass(
         }
     };
     console.show(spec, &status);
-    board.show(name, spec, &status, Figures::of(&observed), now);
+    board.show(name, spec, backend.previous(), Figures::of(&observed), now);
     if let (Some(step), Some(done)) = (&plan.next, &done) {
         board.step(name, step, plan.cause.as_ref(), done, now);
     }

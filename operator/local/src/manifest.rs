@@ -8,7 +8,7 @@ use operator_model::crd::{MANIFEST_FILE, ZooKeeperEnsemble, ZooKeeperEnsembleSta
 use operator_model::wanted::accepted::{as_accepted, validate_after};
 use operator_model::wanted::memory::Limit;
 use operator_model::wanted::valid_spec::ValidSpec;
-use operator_model::wanted::validate::{Problem, decode, parse};
+use operator_model::wanted::validate::{Problem, read_manifest, parse};
 
 /// The manifest in force, and the file that it was read from.
 #[derive(Debug)]
@@ -25,6 +25,8 @@ pub(crate) struct Manifest {
 pub(crate) enum Edit {
     /// The new manifest is in force.
     Accepted,
+    /// It says what the one in force says.
+    Same,
     /// The new manifest is invalid, with a line for each problem.
     Refused(Vec<String>),
 }
@@ -32,9 +34,7 @@ pub(crate) enum Edit {
 impl Manifest {
     /// Reads the file; the error has a line for each problem.
     pub(crate) fn open(file: &Path, dir: Option<&Path>) -> Result<Self, Vec<String>> {
-        let text = fs::read(file)
-            .map(|bytes| decode(&bytes))
-            .map_err(|error| vec![format!("{}: {error}", file.display())])?;
+        let text = text_of(file).map_err(|error| vec![format!("{}: {error}", file.display())])?;
         let before = |name: &str| {
             let last = last_manifest(&folder(dir, name))?;
             Some((as_accepted(&last)?, last.status.unwrap_or_default()))
@@ -76,12 +76,12 @@ impl Manifest {
 
     /// True if [`poll`](Self::poll) would find another text.
     pub(crate) fn has_changed(&self) -> bool {
-        fs::read(&self.file).is_ok_and(|bytes| decode(&bytes) != self.text)
+        text_of(&self.file).is_ok_and(|text| text != self.text)
     }
 
     /// Reads the file again. A file that is missing may just be being replaced, so it is ignored.
     pub(crate) fn poll(&mut self, status: &ZooKeeperEnsembleStatus) -> Option<Edit> {
-        let text = decode(&fs::read(&self.file).ok()?);
+        let text = text_of(&self.file).ok()?;
         if text == self.text {
             return None;
         }
@@ -109,7 +109,7 @@ impl Manifest {
         let same = self.ensemble.spec == ensemble.spec;
         (self.ensemble, self.spec) = (ensemble, spec);
         self.set_generation(if same { generation } else { generation + 1 });
-        if same { None } else { Some(Edit::Accepted) }
+        Some(if same { Edit::Same } else { Edit::Accepted })
     }
 
     /// Fills in the metadata that `status.yaml` shows.
@@ -120,6 +120,10 @@ impl Manifest {
         let annotations = self.ensemble.metadata.annotations.get_or_insert_default();
         annotations.insert(MANIFEST_FILE.into(), file.display().to_string());
     }
+}
+
+fn text_of(file: &Path) -> std::io::Result<String> {
+    fs::File::open(file).and_then(read_manifest)
 }
 
 /// `before` finds the manifest in force and its status by the ensemble's name.

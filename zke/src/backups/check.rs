@@ -18,7 +18,7 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
         source.histories().await?,
     );
     drop(progress);
-    let (mut is_whole, mut last) = (true, None::<Zxid>);
+    let (mut is_whole, mut has_gap, mut last) = (true, false, None::<Zxid>);
     for (mut checked, range) in all.into_iter().zip(ranges) {
         let range = match range {
             Err(error) if error.is_damage() => {
@@ -33,6 +33,7 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
             .as_ref()
             .filter(|it| matches!(it.origin, Some((_, Origin::Gap))));
         if let Some((gap, last)) = gap.zip(last) {
+            has_gap = true;
             output::warn(format!(
                 "the backup has a gap: no point between {last} and {} can be restored",
                 gap.first
@@ -48,14 +49,18 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
                 .try_for_each(output::line)?;
         }
     }
-    if let open @ [_, _, ..] = &source.open_histories().await?[..] {
-        output::warn(format!(
-            "the histories {open:?} are of different ensembles, so a restore must name one"
-        ));
-    }
     ensure!(
         is_whole,
         Exit::Different.because("the source is damaged or incomplete")
+    );
+    let open = source.open_histories().await?;
+    ensure!(
+        open.len() < 2,
+        Exit::Different.because(format!("the histories {open:?} are of different ensembles, so a restore must name one"))
+    );
+    ensure!(
+        !has_gap,
+        Exit::Different.because("the backup has a gap. To check only what came after it, add that history's folder to the URL")
     );
     Ok(())
 }

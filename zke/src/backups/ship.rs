@@ -1,11 +1,12 @@
 //! `backup` and `ship`: the shipper for one round, or for good.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use jiff::Timestamp;
 use node_backup::{Bucket, ShipOptions, Shipper};
 use rustix::fs::{Mode, chmod};
@@ -35,6 +36,11 @@ pub(crate) struct Backup {
 impl Backup {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         start_log("warn");
+        let folder = self.to.trim_start_matches("file://");
+        let parent = Path::new(folder).parent().filter(|it| !folder.contains("://") && *it != "");
+        if let Some(parent) = parent.filter(|it| !it.exists()) {
+            bail!(Exit::NotFound.because(format!("there is no folder {}. Mount its volume, or create it", parent.display())));
+        }
         let progress = Progress::start(format!("backing up to {}", self.to));
         let options = ShipOptions {
             progress: progress.steps(),

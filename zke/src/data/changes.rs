@@ -12,15 +12,24 @@ use crate::walk::BATCH;
 
 /// Reads a file, or stdin for `-`.
 pub(super) fn read_file(file: &Path) -> Result<Vec<u8>> {
-    if file != Path::new("-") {
-        return std::fs::read(file).with_context(|| format!("cannot read {}", file.display()));
-    }
+    let failed = || format!("cannot read {}", file.display());
+    let too_large = || format!("{} has 1 GiB or more. Split it by subtrees, or use `restore --from`", file.display());
+    let input: Box<dyn Read> = match file == Path::new("-") {
+        true => Box::new(io::stdin()),
+        false => {
+            let opened = std::fs::File::open(file).with_context(failed)?;
+            anyhow::ensure!(opened.metadata()?.len() < FILE_BYTES, too_large());
+            Box::new(opened)
+        }
+    };
     let mut bytes = Vec::new();
-    io::stdin()
-        .read_to_end(&mut bytes)
-        .context("cannot read stdin")?;
+    input.take(FILE_BYTES).read_to_end(&mut bytes).with_context(failed)?;
+    anyhow::ensure!((bytes.len() as u64) < FILE_BYTES, too_large());
     Ok(bytes)
 }
+
+/// Millions of nodes. An import has all of them in memory, to check them before its first write.
+const FILE_BYTES: u64 = 1 << 30;
 
 /// Names the first few paths before a question.
 pub(super) fn sample(sign: char, paths: &[String]) {

@@ -35,7 +35,7 @@ pub(crate) struct History {
 impl History {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let (top, source) = (cx.path(&self.path)?, cx.source().await?);
-        self.check_range(cx, &source).await?;
+        let mut is_whole = self.check_range(cx, &source).await?;
         let progress = Progress::start("opening the log");
         let mut log = source.transactions(
             self.since.unwrap_or(Point::Zxid(Zxid::ZERO)),
@@ -60,7 +60,7 @@ impl History {
                 break Ok(None);
             }
             first.get_or_insert(header);
-            warn_of_hole(last.replace(header.zxid), header.zxid);
+            is_whole &= !warn_of_hole(last.replace(header.zxid), header.zxid);
             for (action, path) in unfolder.unfold(header.session, txn) {
                 changes += 1;
                 let change = Group {
@@ -94,11 +94,12 @@ impl History {
             );
         }
         output::note(summary(first, changes));
+        ensure!(is_whole, "some changes are missing");
         Ok(())
     }
 
-    /// Keeps an empty result from passing for a quiet time.
-    async fn check_range(&self, cx: &Context, source: &Source) -> Result<()> {
+    /// Keeps an empty result from passing for a quiet time. Returns false if the log begins too late.
+    async fn check_range(&self, cx: &Context, source: &Source) -> Result<bool> {
         let is_future =
             |point| matches!(point, Some(Point::Time(time)) if time > Timestamp::now() + SKEW);
         ensure!(
@@ -107,7 +108,7 @@ impl History {
         );
         // Damage shows when the log is read.
         let Some(Ok(oldest)) = source.histories().await?.into_iter().next() else {
-            return Ok(());
+            return Ok(true);
         };
         ensure!(
             oldest.since.is_some() || !matches!(source, Source::Directory(_)),
@@ -125,17 +126,21 @@ impl History {
             output::warn(
                 "the log begins after --since, so earlier changes are missing. A backup may have them",
             );
+            return Ok(false);
         }
-        Ok(())
+        Ok(true)
     }
 }
 
-fn warn_of_hole(last: Option<Zxid>, next: Zxid) {
-    if let Some(last) = last.filter(|last| next > *last && !next.follows(*last)) {
+/// Returns true if there is one.
+fn warn_of_hole(last: Option<Zxid>, next: Zxid) -> bool {
+    let hole = last.filter(|last| next > *last && !next.follows(*last));
+    if let Some(last) = hole {
         output::warn(format!(
             "the log lacks the changes between {last} and {next}"
         ));
     }
+    hole.is_some()
 }
 
 fn summary(first: Option<TxnHeader>, changes: usize) -> String {

@@ -191,7 +191,8 @@ impl Export {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let (top, view) = (cx.path(&self.path)?, cx.view().await?);
         super::grants::warn_of_lost(&view, &top, None).await?;
-        let mut walk = Walk::start(view, &top, Detail::Acl, None).await?;
+        let detail = super::import::kinds::most_detail(cx, &view).await?;
+        let mut walk = Walk::start(view, &top, detail, None).await?;
         let (mut lines, mut masked) = (Lines::default(), 0);
         while let Some((_, entry)) = walk.next().await? {
             if let Some(list) = entry.acl.as_ref().filter(|_| !entry.is_hidden) {

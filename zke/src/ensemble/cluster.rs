@@ -39,6 +39,18 @@ pub(crate) struct Kube {
 }
 
 impl Kube {
+    fn flags(&self) -> Vec<String> {
+        let kubeconfig = self.kubeconfig.as_ref().map(|it| it.display().to_string());
+        let all = [
+            ("-n", self.namespace.clone()),
+            ("--context", self.context.clone()),
+            ("--kubeconfig", kubeconfig),
+            ("--as", self.impersonated.clone()),
+        ];
+        let given = all.into_iter().filter_map(|(flag, it)| Some([flag.into(), it?]));
+        given.flatten().collect()
+    }
+
     pub(super) fn with_context(&self, context: &str) -> Self {
         let context = Some(context.to_owned());
         Self {
@@ -53,6 +65,8 @@ pub(crate) struct Cluster {
     pub(super) client: Client,
     /// Namespace and server, for messages.
     pub(super) title: String,
+    /// The flags that have led here.
+    pub(super) flags: Vec<String>,
 }
 
 impl Cluster {
@@ -70,7 +84,7 @@ impl Cluster {
         );
         let client = Client::try_from(config)
             .context("cannot use the kubeconfig's credentials or the proxy")?;
-        Ok(Self { client, title })
+        Ok(Self { client, title, flags: kube.flags() })
     }
 
     pub(super) fn api<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>>(

@@ -147,19 +147,18 @@ pub(crate) async fn run(
         let (place, ensemble) = find(changed.named).await?;
         Order::new(output, place, ensemble, changed.wait)
     };
-    let look = async |named: Named| {
-        let (place, ensemble) = find(named).await?;
-        if let Err(error) = place.check_operator() {
-            crate::output::note(format!("this status is outdated: {error:#}"));
-        }
-        anyhow::Ok(ensemble)
-    };
     match command {
         Command::Status(Named { name: None }) if default.is_none() => {
             show::list(output, &Cluster::connect(kube).await?.list(kube).await?)
         }
-        Command::Status(named) => show::status(output, &look(named).await?),
-        Command::Why(named) => show::why(output, &look(named).await?),
+        Command::Status(named) => {
+ let (place, ensemble) = find(named).await?;
+ show::status(output, &place, &ensemble)
+}
+        Command::Why(named) => {
+ let (place, ensemble) = find(named).await?;
+ show::why(output, &place, &ensemble)
+}
         Command::Restart(changed) => order(changed).await?.restart().await,
         Command::MoveLeader { changed, to } => order(changed).await?.move_leader(to).await,
         Command::Replace {

@@ -97,7 +97,7 @@ impl Order {
         let to = to.map(|name| self.successor(&name)).transpose()?;
         if to.is_some() && to == self.status.leader {
             output::note("that member leads already");
-            return show::status(self.output, &self.ensemble);
+            return show::status(self.output, &self.place, &self.ensemble);
         }
         if let Some(zone) = &self.ensemble.spec.preferred_leader_zone {
             output::note(format!(
@@ -354,7 +354,7 @@ impl Order {
             let words = match self.place.read(&self.name).await {
                 Err(error) => format!("{error:#}"),
                 Ok(seen) => match state(&seen) {
-                    State::Done => return show::status(self.output, &seen),
+                    State::Done => return show::status(self.output, &self.place, &seen),
                     State::Stuck(words) => {
                         bail!("the {noun} is set, but the operator cannot go on. {words}")
                     }

@@ -37,6 +37,15 @@ impl Place {
         }
     }
 
+    /// The arguments by which another command reaches this ensemble, as typed into a shell.
+    pub(super) fn arguments(&self, ensemble: &ZooKeeperEnsemble) -> String {
+        let words = match self {
+            Self::Cluster(cluster) => [vec![ensemble.name_any()], cluster.flags.clone()].concat(),
+            Self::Folder(_) => vec![self.title()],
+        };
+        shlex::try_join(words.iter().map(String::as_str)).expect("no argument has a NUL")
+    }
+
     pub(super) async fn read(&self, name: &str) -> Result<ZooKeeperEnsemble> {
         match self {
             Self::Cluster(cluster) => cluster.read(name).await,

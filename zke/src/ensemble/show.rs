@@ -1,16 +1,19 @@
 //! Prints a status. The JSON has the operator's own fields, and nothing of the spec.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt;
 use operator_model::crd::recovery::CopyStatus;
 use operator_model::crd::sites::{SiteState, SiteStatus};
 use operator_model::crd::status::{Health, NOT_OBSERVED};
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
+use operator_model::status::verdict::{self, Verdict};
 use serde_json::json;
 
 use super::change::{condition, current};
-use crate::output::{self, Output};
+use super::place::Place;
+use crate::output::{self, Exit, Output};
 
 pub(super) fn status_of(ensemble: &ZooKeeperEnsemble) -> Result<&ZooKeeperEnsembleStatus> {
     let status = ensemble
@@ -26,8 +29,10 @@ pub(super) fn status_of(ensemble: &ZooKeeperEnsemble) -> Result<&ZooKeeperEnsemb
 }
 
 pub(super) fn list(output: Output, all: &[ZooKeeperEnsemble]) -> Result<()> {
+    let verdicts = Vec::from_iter(all.iter().map(verdict_by_age));
     if output.is_json() {
-        return all.iter().try_for_each(as_json);
+        all.iter().zip(&verdicts).try_for_each(|(it, verdict)| as_json(it, verdict))?;
+        return verdicts.iter().try_for_each(refuse_stale);
     }
     if all.is_empty() {
         output::note("found no ensembles; -A looks in all namespaces");
@@ -40,7 +45,7 @@ pub(super) fn list(output: Output, all: &[ZooKeeperEnsemble]) -> Result<()> {
         vec![
             cell(ensemble.namespace()),
             ensemble.name_any(),
-            it.reason,
+            verdict_by_age(ensemble).reason,
             it.voters,
             it.observers,
             cell(it.leader),
@@ -60,14 +65,38 @@ pub(super) fn list(output: Output, all: &[ZooKeeperEnsemble]) -> Result<()> {
             "VERSION",
         ],
         all.iter().map(row),
-    )
+    )?;
+    verdicts.iter().try_for_each(refuse_stale)
 }
 
-pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
-    if output.is_json() {
-        return as_json(ensemble);
+fn verdict_by_age(ensemble: &ZooKeeperEnsemble) -> Verdict {
+    Verdict::of(&ensemble.status.clone().unwrap_or_default(), Timestamp::now())
+}
+
+fn verdict_at(place: &Place, ensemble: &ZooKeeperEnsemble) -> Verdict {
+    let verdict = verdict_by_age(ensemble);
+    match place.check_operator() {
+        Err(error) if !verdict.is_stale() => verdict.outdated(&format!("{error:#}")),
+        _ => verdict,
     }
-    let status = headline(ensemble)?;
+}
+
+fn refuse_stale(verdict: &Verdict) -> Result<()> {
+    let words = format!("this status is outdated: {}", verdict.message);
+    ensure!(!verdict.is_stale(), Exit::Failed.because(words));
+    Ok(())
+}
+
+pub(super) fn status(output: Output, place: &Place, ensemble: &ZooKeeperEnsemble) -> Result<()> {
+    let verdict = verdict_at(place, ensemble);
+    match output.is_json() {
+        true => as_json(ensemble, &verdict)?,
+        false => as_text(headline(ensemble, &verdict)?, &place.arguments(ensemble))?,
+    }
+    refuse_stale(&verdict)
+}
+
+fn as_text(status: &ZooKeeperEnsembleStatus, target: &str) -> Result<()> {
     let (summary, changes) = (&status.summary, &status.leader_changes);
     let backup = backup_words(status);
     let current = status.members.iter().filter(|it| it.lag == Some(0));
@@ -116,7 +145,7 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
             )
         }))
         .chain(
-            replacements(ensemble, status)
+            replacements(target, status)
                 .into_iter()
                 .map(|it| ("replacing", it)),
         )
@@ -244,22 +273,28 @@ fn slow_writes(status: &ZooKeeperEnsembleStatus) -> Result<()> {
     )
 }
 
-pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
+pub(super) fn why(output: Output, place: &Place, ensemble: &ZooKeeperEnsemble) -> Result<()> {
+    let verdict = verdict_at(place, ensemble);
+    explain(output, ensemble, &verdict, &place.arguments(ensemble))?;
+    refuse_stale(&verdict)
+}
+
+fn explain(output: Output, ensemble: &ZooKeeperEnsemble, verdict: &Verdict, target: &str) -> Result<()> {
     let status = status_of(ensemble)?;
     let plan = &status.plan;
     if output.is_json() {
         let problems: Vec<_> = problems(status).collect();
         return output::json(
-            &json!({"name": ensemble.name_any(), "current": current(ensemble).is_some(), "reason": status.summary.reason, "advice": status.advice, "plan": plan, "operation": status.operation, "replacing": replacements(ensemble, status), "problems": problems, "copies": status.copies, "rebalance": status.rebalance}),
+            &json!({"name": ensemble.name_any(), "current": current(ensemble).is_some(), "reason": verdict.reason, "verdict": verdict, "advice": status.advice, "plan": plan, "operation": status.operation, "replacing": replacements(target, status), "problems": problems, "copies": status.copies, "rebalance": status.rebalance}),
         );
     }
-    headline(ensemble)?;
+    headline(ensemble, verdict)?;
     let operation = status
         .operation
         .as_ref()
         .map(|it| format!("{}, since {}", it.message, time(Some(&it.started_at))));
     let rebalance = status.rebalance.as_ref().map(|it| it.message.clone());
-    let replacing = replacements(ensemble, status);
+    let replacing = replacements(target, status);
     // Much of the advice already stands in another row.
     let is_new = |words: &String| {
         !plan.summary.contains(words)
@@ -298,8 +333,7 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
 }
 
 /// The members that are to be replaced, each with the cause and the way to cancel that.
-fn replacements(ensemble: &ZooKeeperEnsemble, status: &ZooKeeperEnsembleStatus) -> Vec<String> {
-    let name = ensemble.name_any();
+fn replacements(target: &str, status: &ZooKeeperEnsembleStatus) -> Vec<String> {
     let lines = status.members.iter().filter_map(|member| {
         let id = member.id;
         Some(match member.outgoing.as_deref()? {
@@ -307,7 +341,7 @@ fn replacements(ensemble: &ZooKeeperEnsemble, status: &ZooKeeperEnsembleStatus) 
                 "member {id}, because spec.storage has changed; to cancel, take that edit back"
             ),
             _ => format!(
-                "member {id}, on request; to cancel: zke replace {name} --member {id} --cancel"
+                "member {id}, on request; to cancel: zke replace {target} --member {id} --cancel"
             ),
         })
     });
@@ -345,33 +379,24 @@ pub(super) fn holder(member: Option<u32>) -> String {
     member.map_or_else(|| "the backup".to_owned(), |id| format!("member {id}"))
 }
 
-fn as_json(ensemble: &ZooKeeperEnsemble) -> Result<()> {
-    let status = ensemble.status.clone().map(|it| ZooKeeperEnsembleStatus {
-        accepted_spec: None,
-        working_template: None,
-        ..it
+fn as_json(ensemble: &ZooKeeperEnsemble, verdict: &Verdict) -> Result<()> {
+    let status = ensemble.status.clone().map(|mut it| {
+        (it.accepted_spec, it.working_template) = (None, None);
+        // Scripts read these two.
+        (it.summary.health, it.summary.reason) = (verdict.health, verdict.reason.clone());
+        it
     });
     output::json(
-        &json!({"namespace": ensemble.namespace(), "name": ensemble.name_any(), "current": current(ensemble).is_some(), "status": status}),
+        &json!({"namespace": ensemble.namespace(), "name": ensemble.name_any(), "current": current(ensemble).is_some(), "verdict": verdict, "status": status}),
     )
 }
 
-fn headline(ensemble: &ZooKeeperEnsemble) -> Result<&ZooKeeperEnsembleStatus> {
+fn headline<'a>(ensemble: &'a ZooKeeperEnsemble, verdict: &Verdict) -> Result<&'a ZooKeeperEnsembleStatus> {
     let status = status_of(ensemble)?;
-    output::line(format!(
-        "{}: {}",
-        ensemble.name_any(),
-        status.summary.reason
-    ))?;
-    // Earlier operators give no verdict.
-    if status.summary.health != Health::Healthy && !status.summary.message.is_empty() {
-        output::table(
-            &[],
-            [vec![
-                format!("{:?}", status.summary.health),
-                status.summary.message.clone(),
-            ]],
-        )?;
+    output::line(format!("{}: {}", ensemble.name_any(), verdict.reason))?;
+    if verdict.health != Health::Healthy && !verdict.message.is_empty() {
+        let row = vec![format!("{:?}", verdict.health), verdict.message.clone()];
+        output::table(&[], [row])?;
     }
     if current(ensemble).is_none() {
         output::note(
@@ -381,18 +406,10 @@ fn headline(ensemble: &ZooKeeperEnsemble) -> Result<&ZooKeeperEnsembleStatus> {
     Ok(status)
 }
 
-/// The conditions that are not as they should be, without those that only repeat the plan or each
-/// other.
+/// The headline has said if it is not available.
 fn problems(status: &ZooKeeperEnsembleStatus) -> impl Iterator<Item = &Condition> {
-    status
-        .conditions
-        .iter()
-        .filter(|it| match it.type_.as_str() {
-            "Ready" | "Reconciling" | "ScaleAllowed" | "Available" => false,
-            "Standby" => true,
-            "ConfigInSync" | "BackedUp" => it.status == "False",
-            _ => it.status == "True",
-        })
+    let all = verdict::problems(status).filter(|it| it.type_ != "Available");
+    all.chain(condition(status, "Standby"))
 }
 
 fn problem_row(it: &Condition) -> Vec<String> {

@@ -17,6 +17,7 @@ use crate::proto::data::SessionTimeout;
 use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
 use crate::proto::txn::{TxnEntry, TxnHeader};
 use crate::replica::tree::ScanPosition;
+use crate::replica::tree::is_ttl;
 use crate::zxid::{SessionId, Time, Zxid};
 
 /// The pause before the next batch of containers and TTL nodes, if there are more.
@@ -103,7 +104,7 @@ impl Member {
         // left some.
         let owners = cx.replica.tree().ephemeral_owners();
         let dead: Vec<SessionId> = owners
-            .filter(|owner| !cx.replica.sessions().contains_key(owner))
+            .filter(|owner| !cx.replica.sessions().contains_key(owner) && !is_ttl(*owner))
             .collect();
         for session in dead {
             self.close_session(cx, session);

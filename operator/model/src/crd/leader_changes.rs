@@ -153,6 +153,20 @@ impl Cause {
         }
     }
 
+    /// The cause in words.
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Restart => "the leader was restarted",
+            Self::Move => "the leader was asked to hand over",
+            Self::Scaling => "the operator took the leader out",
+            Self::Drain => "the leader's pod was evicted",
+            Self::Crash => "the leader's process ended",
+            Self::Partition => "the leader was out of reach",
+            Self::Pressure => "the leader's pod had to make room",
+            Self::Unknown => "nothing shows why",
+        }
+    }
+
     /// True if somebody meant the leader to change.
     pub fn is_planned(self) -> bool {
         matches!(

@@ -73,7 +73,7 @@ pub use rollout::{is_for_release, is_proven};
 pub use standby::site::SiteWait;
 pub use standing::stays_behind;
 pub use suspension::wants_shipper;
-pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
+pub use words::{QUORUM_LOST, SUSPENDED, are, members, renewal};
 
 /// The next step, or the reason why there is none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

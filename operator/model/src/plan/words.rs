@@ -12,7 +12,7 @@ use crate::observed::recovery::Shortfall;
 use crate::wanted::tls::Tls;
 
 /// `member 3`, `members 3, 4 and 5`, `members 1 and 4 to 103`.
-pub(crate) fn members(ids: &[ServerId]) -> String {
+pub fn members(ids: &[ServerId]) -> String {
     let runs = ids.chunk_by(|one, next| one.0 + 1 == next.0);
     let parts = runs.flat_map(|run| match run {
         [first, .., last] if run.len() > LISTED_RUN_MAX => vec![format!("{first} to {last}")],

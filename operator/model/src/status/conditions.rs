@@ -84,10 +84,11 @@ pub fn with_wrong_manifest(
     status: &ZooKeeperEnsembleStatus,
     before: &ZooKeeperEnsembleStatus,
     generation: Option<i64>,
-    words: &str,
+    problems: &str,
     now: Now,
 ) -> ZooKeeperEnsembleStatus {
-    let refused = blocked(before, generation, INVALID_SPEC, words, now);
+    let words = format!("the manifest is invalid, so the previous one stays in force: {problems}");
+    let refused = blocked(before, generation, INVALID_SPEC, &words, now);
     let mut status = status.clone();
     status.observed_generation = generation;
     status.advice.retain(|it| it.cause != Cause::InProgress);

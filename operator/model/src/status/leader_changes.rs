@@ -85,7 +85,9 @@ pub(super) fn leader_changes(
     } else {
         changes.leaderless_since.get_or_insert(MicroTime(now));
     }
-    if halt(spec, observed, plan).is_some() {
+    // The pods of a deleted ensemble of this name may still be ending.
+    let is_inherited = previous.epoch.is_none() && observed.claims_of.is_some();
+    if is_inherited || halt(spec, observed, plan).is_some() {
         expected = Certain(Restart);
     }
     expected.write(&mut changes, epoch);

@@ -10,13 +10,14 @@ mod sites;
 mod stall;
 mod summary;
 mod usage;
+pub mod verdict;
 mod warnings;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::ZooKeeperEnsembleStatus;
-use crate::crd::status::{
+use crate::crd::status::{Health, 
     Finding, MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
     SlowWriteStatus, Summary,
 };
@@ -321,43 +322,36 @@ fn operation(
 }
 
 /// True if a status is worth writing. The members' progress changes all the time; if nothing else
-/// has changed, it is written at most every 30 seconds.
+/// has changed, it is written every 30 seconds. So its age tells if an operator keeps it.
 pub fn worth_writing(
     old: &ZooKeeperEnsembleStatus,
     new: &ZooKeeperEnsembleStatus,
     now: Now,
 ) -> bool {
-    let still = |status: &ZooKeeperEnsembleStatus, with_progress: bool| {
+    let still = |status: &ZooKeeperEnsembleStatus| {
         let mut status = status.clone();
-        status.observed_at = None;
-        status.data_size = status.data_size.filter(|_| with_progress);
-        for member in status.members.iter_mut().filter(|_| !with_progress) {
+        (status.observed_at, status.data_size) = (None, None);
+        for member in &mut status.members {
             (member.zxid, member.lag, member.slow_write) = (None, None, None);
             member.usage = None;
         }
-        if let Some(record) = status.follow.as_mut().filter(|_| !with_progress) {
-            standby::drop_progress(record);
-        }
-        if let Some(history) = status.history.as_mut().filter(|_| !with_progress) {
-            history.zxid.clear();
-        }
-        if !with_progress {
-            sites::drop_progress(&mut status);
-        }
-        if let Some(backup) = status.backup.as_mut().filter(|_| !with_progress) {
+        status.follow.iter_mut().for_each(standby::drop_progress);
+        status.history.iter_mut().for_each(|it| it.zxid.clear());
+        sites::drop_progress(&mut status);
+        if let Some(backup) = &mut status.backup {
             (backup.zxid, backup.complete_until, backup.checked_at) = (None, None, None);
         }
         status
     };
-    if still(old, false) != still(new, false) {
-        return true;
-    }
     let age = |at: &Time| now.as_second().saturating_sub(at.0.as_second());
-    let old_enough = old
-        .observed_at
-        .as_ref()
-        .is_none_or(|at| age(at) >= PROGRESS_EVERY_S);
-    old_enough && still(old, true) != still(new, true)
+    let is_due = old.observed_at.as_ref().is_none_or(|at| age(at) >= PROGRESS_EVERY_S);
+    // Neither of these ages.
+    let is_idle = matches!(new.summary.health, Health::Suspended | Health::Unknown);
+    let timeless = |it: &ZooKeeperEnsembleStatus| ZooKeeperEnsembleStatus {
+        observed_at: None,
+        ..it.clone()
+    };
+    still(old) != still(new) || is_due && (!is_idle || timeless(old) != timeless(new))
 }
 
 /// How often progress alone is written.

@@ -18,7 +18,12 @@ macro_rules! runbook {
 pub(super) async fn runbook(
     Path((condition, reason)): Path<(String, String)>,
 ) -> Result<&'static str, StatusCode> {
-    Ok(match (condition.as_str(), reason.as_str()) {
+    text_of(&condition, &reason).ok_or(StatusCode::NOT_FOUND)
+}
+
+/// `None` for a condition that says the cure itself.
+pub(super) fn text_of(condition: &str, reason: &str) -> Option<&'static str> {
+    Some(match (condition, reason) {
         (_, "QuorumLost" | "AllDataLost") => runbook!("QuorumLost"),
         (_, "InvalidSpec" | "BadTemplate") => runbook!("EnsembleInvalidSpec"),
         (_, "NoLeader" | "NoQuorum") => runbook!("EnsembleWithoutLeader"),
@@ -33,6 +38,6 @@ pub(super) async fn runbook(
         ("Degraded", _) => runbook!("MemberDown"),
         ("QuorumInOneZone", _) => runbook!("QuorumInOneZone"),
         ("Stalled" | "Available", _) => runbook!("EnsembleStalled"),
-        _ => return Err(StatusCode::NOT_FOUND),
+        _ => return None,
     })
 }

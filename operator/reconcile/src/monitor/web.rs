@@ -18,7 +18,10 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::reconfigure::new_password;
+use operator_model::crd::leader_changes::Cause;
+use operator_model::crd::status::Health;
 use operator_model::status::Now;
+use operator_model::status::verdict::{self, STALE_AFTER_S, Verdict};
 
 use super::Monitor;
 use super::board::{Entry, Name};
@@ -127,6 +130,8 @@ impl Viewer {
                 let event = json!({
                     "nowMs": Now::now().as_millisecond(),
                     "active": self.monitor.metrics.is_lease_held(),
+                    "staleAfterMs": STALE_AFTER_S * 1000,
+                    "causes": causes(),
                     "gone": gone,
                     "changed": changed,
                 });
@@ -160,6 +165,8 @@ impl Viewer {
             changed.push(json!({
                 "name": name,
                 "status": entry.status,
+                "verdict": verdict_of(entry),
+                "problems": problems(entry),
                 "wanted": entry.wanted,
                 "observedAtMs": entry.observed_at.map(Now::as_millisecond),
                 "error": entry.error,
@@ -169,6 +176,39 @@ impl Viewer {
         }
         (gone, changed)
     }
+}
+
+/// The page ages it by itself.
+fn verdict_of(entry: &Entry) -> Verdict {
+    let written_at = entry.status.observed_at.as_ref().map(|it| it.0);
+    let verdict = Verdict::of(&entry.status, written_at.unwrap_or_else(Now::now));
+    match entry.error {
+        Some(_) => verdict.outdated("the operator's last pass has failed"),
+        None => verdict,
+    }
+}
+
+/// Leaves out what is expected, and what the plan shows.
+fn problems(entry: &Entry) -> Vec<Value> {
+    let status = &entry.status;
+    let is_expected = match status.summary.health {
+        Health::Suspended => true,
+        Health::Progressing => status.epoch.is_none(),
+        _ => false,
+    };
+    let all = verdict::problems(status).filter(|_| !is_expected);
+    all.filter(|it| it.type_ != "ConfigInSync" && it.reason != "TooFewZones")
+        .map(|it| {
+            let runbook = super::runbooks::text_of(&it.type_, &it.reason);
+            let runbook = runbook.map(|_| format!("runbooks/{}/{}", it.type_, it.reason));
+            json!({"message": it.message, "runbook": runbook})
+        })
+        .collect()
+}
+
+fn causes() -> BTreeMap<&'static str, Value> {
+    let told = |it: Cause| json!({"isPlanned": it.is_planned(), "words": it.words()});
+    Cause::ALL.map(|it| (it.name(), told(it))).into()
 }
 
 const PAGE: &str = include_str!("page.html");

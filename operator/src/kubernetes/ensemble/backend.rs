@@ -53,11 +53,8 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         let before = cx.ensemble.status.clone().unwrap_or_default();
         let status = &match self.problems {
             Some(problems) => {
-                let words = format!(
-                    "the manifest is invalid, so the previous one stays in force: {problems}"
-                );
                 let generation = cx.ensemble.metadata.generation;
-                with_wrong_manifest(status, &before, generation, &words, cx.now)
+                with_wrong_manifest(status, &before, generation, problems, cx.now)
             }
             None => ZooKeeperEnsembleStatus {
                 accepted_spec: Some(accepted_text(cx.spec)),

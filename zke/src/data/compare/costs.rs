@@ -39,6 +39,7 @@ impl Costs {
         output::line(match (compared, mismatches) {
             (0, 0) => "digest   not compared: the source has sent none".into(),
             (_, 0) => format!("digest   equal after {compared} transactions"),
+            (_, _) if mismatches > compared => "digest   DIFFERENT, also before its start".into(),
             _ => format!("digest   DIFFERENT after {mismatches} of {compared} transactions"),
         })?;
         let [resident, tree, limit] = [

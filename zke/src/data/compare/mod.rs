@@ -99,11 +99,14 @@ async fn compare(cx: &mut Context, standby: &mut Context, top: &str) -> Result<(
         .ok();
     tally.show(cx.output, readable.is_ok(), costs.as_ref())?;
     let has_mismatch = costs.is_some_and(|it| it.digest_mismatches > 0);
+    ensure!(tally.different == 0, Exit::Different.because(""));
+    ensure!(!has_mismatch, Exit::Different.because(ONLY_DIGESTS));
+    readable?;
     ensure!(
-        tally.different == 0 && !has_mismatch,
-        Exit::Different.because("")
+        tally.restless.is_empty(),
+        "some nodes were never equal, and never held still. Compare them again"
     );
-    readable
+    Ok(())
 }
 
 /// The sessions with the source and with the standby.
@@ -187,6 +190,7 @@ impl Tally {
     }
 }
 
+const ONLY_DIGESTS: &str = "only the digests differ. If a name is not ASCII, check the source's locale: on Java 17 or older, Apache hashes names in the default charset";
 /// A node that is written all the time is mostly found equal within these readings.
 const ROUNDS: usize = 10;
 /// The `sync` of Apache's leader can overtake a write that its learners already show. This is far

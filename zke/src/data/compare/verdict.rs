@@ -3,6 +3,8 @@
 //! Both servers catch up before each reading. So if one of them shows the same state three times,
 //! the other must show that state in the middle reading, however many writes go on.
 
+use node_core::replica::path::ZOOKEEPER;
+
 use crate::data::pairs::{Change, Pair, differences};
 use crate::view::Entry;
 
@@ -29,8 +31,13 @@ pub(super) fn judge(readings: &[Pair]) -> Verdict<'_> {
         (Some(first), Some(last), None) => first.stat.czxid == last.stat.czxid,
         (None, _, _) | (_, None, _) => false,
     };
+    // Writes of the data do not explain an ACL that differs at one version.
+    let has_other_acl = middle.0[0].iter().zip(&middle.0[1]).any(|(old, new)| {
+        let [a, b] = [old, new].map(|it| (it.stat.czxid, it.stat.aversion));
+        a == b && differences(old, new, false).contains(&"ACL")
+    });
     match change(middle) {
-        Some(change) if holds_still(0) || holds_still(1) => Verdict::Different(change),
+        Some(change) if holds_still(0) || holds_still(1) || has_other_acl => Verdict::Different(change),
         Some(_) | None => Verdict::Open,
     }
 }
@@ -41,8 +48,10 @@ pub(super) fn change(pair: &Pair) -> Option<Change<'_>> {
         let mut parts = differences(old, new, false);
         parts.extend((last_writes(old) != last_writes(new)).then_some("version"));
         // The number moves with every child, so it can be compared only after the same one.
+        // Apache 3.4 has one child fewer in its own node.
+        let is_counted = old.path != ZOOKEEPER;
         let (old, new) = (&old.stat, &new.stat);
-        let is_miscounted = old.pzxid == new.pzxid && old.cversion != new.cversion;
+        let is_miscounted = is_counted && old.pzxid == new.pzxid && old.cversion != new.cversion;
         parts.extend(is_miscounted.then_some("sequence number"));
         parts
     })
@@ -117,6 +126,11 @@ mod tests {
             Some(node(1, it)),
             Some(node(1, 2))
         ])));
+        let closed = |it| Entry {
+            acl: Some(Vec::new().into()),
+            ..node(1, it)
+        };
+        assert!(differs(&thrice(&|it| [Some(node(1, it)), Some(closed(it))])));
         let flipped = || Entry {
             data: Some("3".into()),
             ..node(1, 2)

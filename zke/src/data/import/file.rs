@@ -111,11 +111,12 @@ fn node(object: Object) -> Result<Node> {
         }
         (text, None) => text.map(|text| text.map(Bytes::from)),
     };
-    let lists = object.acl.map(|all| {
-        all.iter()
-            .map(|text| acl::parse(text))
-            .collect::<Result<Vec<_>>>()
-    });
+    // `export` writes one entry in each text, and a stat. People write lists.
+    let entries = |text: &String| match object.stat {
+        Some(_) => Ok(vec![acl::entry(text)?]),
+        None => acl::parse(text),
+    };
+    let lists = object.acl.map(|all| all.iter().map(entries).collect::<Result<Vec<_>>>());
     let acl = lists
         .transpose()?
         .map(|lists| AclList::from(lists.concat()));

@@ -8,7 +8,26 @@ use node_core::replica::tree::Owner;
 use crate::context::{self, Context};
 use crate::data::record::Kind;
 use crate::output::{self, Exit, count};
+use crate::view::{Detail, View};
 use crate::walk::BATCH;
+
+/// All that can be read of the nodes of a view. Says so if that is not everything.
+pub(in crate::data) async fn most_detail(cx: &mut Context, view: &View) -> Result<Detail> {
+    if let View::Stored(..) = view {
+        return Ok(Detail::Kind);
+    }
+    let session = cx.servers().await?.session().await?;
+    let answer = session.request(Request::GetStoredStat { path: "/".into() }).await;
+    context::close(session).await;
+    match answer {
+        Err(error) if error.code() == Some(ErrorCode::UNIMPLEMENTED) => {
+            output::warn("this server does not tell containers and TTL nodes, so they count as persistent. Read its data directory to keep them");
+            Ok(Detail::Acl)
+        }
+        Err(error) if error.code().is_none() => Err(error.into()),
+        _ => Ok(Detail::Kind),
+    }
+}
 
 /// Fails if one of these existing nodes is short-lived, unless its original is of that kind, too.
 pub(super) async fn refuse_short_lived(cx: &mut Context, nodes: &[(String, Kind)]) -> Result<()> {

@@ -2,7 +2,7 @@
 //! all first, delete nothing, and can be repeated.
 
 mod file;
-mod kinds;
+pub(super) mod kinds;
 mod sequence;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +63,8 @@ impl Cp {
         let (top, copy) = (cx.path(&self.path)?, cx.path(&self.copy)?);
         let view = cx.view().await?;
         grants::warn_of_lost(&view, &top, Some(&copy)).await?;
-        let mut walk = Walk::start(view, &top, Detail::Acl, None).await?;
+        let detail = kinds::most_detail(cx, &view).await?;
+        let mut walk = Walk::start(view, &top, detail, None).await?;
         let (from, into, mut export) = (Root::new(&top), Root::new(&copy), Vec::new());
         while let Some((_, mut entry)) = walk.next().await? {
             entry.path = into.enter(from.leave(&entry.path).expect("it is within the top"));

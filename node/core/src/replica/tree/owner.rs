@@ -62,6 +62,12 @@ impl Owner {
     }
 }
 
+/// True if this owner is a time to live, which looks like a session without extended types.
+#[must_use]
+pub fn is_ttl(owner: SessionId) -> bool {
+    matches!(Owner::decode(owner.0, true), Owner::Ttl(_))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,5 +1,7 @@
 //! Finds the ensembles in a file, and reads them as `kubectl` does. It checks no field.
 
+use std::io::{self, Read};
+
 use serde_json::Value;
 use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy, UserMessageFormatter};
 
@@ -10,6 +12,21 @@ use crate::crd::{GROUP, KIND};
 pub fn decode(bytes: &[u8]) -> String {
     encoding_rs::UTF_8.decode(bytes).0.into_owned()
 }
+
+/// The text of a manifest. One that is too large is refused before it fills the memory.
+pub fn read_manifest(input: impl Read) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    input.take(MANIFEST_MIB << 20).read_to_end(&mut bytes)?;
+    match (bytes.len() as u64) < MANIFEST_MIB << 20 {
+        true => Ok(decode(&bytes)),
+        false => Err(io::Error::other(format!(
+            "it has {MANIFEST_MIB} MiB or more; name a file with only the ensembles"
+        ))),
+    }
+}
+
+/// Hundreds of ensembles fit, with their status.
+const MANIFEST_MIB: u64 = 16;
 
 /// The password in a file or a Secret, without the byte order mark and the line ending that editors
 /// and `echo` add.

@@ -23,6 +23,7 @@ mod stopping;
 pub mod clients;
 pub mod driver;
 pub mod inbox;
+mod journal;
 pub mod link;
 pub mod net;
 

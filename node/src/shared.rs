@@ -93,6 +93,8 @@ pub struct Shared {
     pub turns: Turns,
     /// Samples of requests, while somebody runs `zke top`.
     pub(crate) sampler: Sampler,
+    /// What this server has seen of sessions.
+    pub(crate) journal: crate::journal::Journal,
     /// Options for building a tree.
     pub tree_options: TreeOptions,
 }

@@ -41,6 +41,8 @@ enum Command {
     /// Show the busiest clients, paths and operations, and who holds the most watches and ephemeral
     /// nodes. Needs --super
     Top(top::Top),
+    /// List sessions with their clients, and tell why one has ended. Needs --super
+    Sessions(crate::sessions::Sessions),
     #[command(flatten)]
     Backups(backups::Command),
     #[command(flatten)]
@@ -114,6 +116,7 @@ fn run(runtime: &Runtime, cli: Cli) -> Result<()> {
     let result = match cli.command {
         Command::Data(command) => runtime.block_on(command.run(&mut cx)),
         Command::Top(command) => runtime.block_on(command.run(&mut cx)),
+        Command::Sessions(command) => runtime.block_on(command.run(&mut cx)),
         Command::Backups(command) => runtime.block_on(command.run(&mut cx)),
         Command::Ensembles(command) => {
             refuse_source(&cx)?;

@@ -1,6 +1,7 @@
 //! The source that the flags name. It is opened when a command first needs it, and the shell keeps
 //! it from line to line.
 
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
@@ -212,6 +213,26 @@ impl Context {
                 .because("this command does not work in the past: leave out --at and --before")
         );
         Ok(())
+    }
+
+    /// Says whose clients the members do not know.
+    pub(crate) fn note_sites(&self) {
+        for site in self.reach.iter().flat_map(|it| &it.sites) {
+            output::note(format!(
+                "the clients of site {site} are not shown; ask there"
+            ));
+        }
+    }
+
+    /// The address of each session's client since a time, if the superuser asks running servers.
+    pub(crate) async fn clients(&mut self, since_ms: i64) -> Result<HashMap<u64, String>> {
+        if !self.login.is_super || !self.is_live().await? {
+            return Ok(HashMap::new());
+        }
+        let journals = crate::sessions::Journals::fetch(self, since_ms).await;
+        let journals =
+            journals.inspect_err(|it| output::warn(format!("no client is named: {it:#}")));
+        Ok(journals.map(|it| it.addresses()).unwrap_or_default())
     }
 
     pub(crate) fn refuse_chroot(&self) -> Result<()> {

@@ -104,6 +104,6 @@ pub(crate) const HELP: &str = "Exit codes:
   4    no permission, also for a part of the result
   5    a conflict: the node exists, has children, or has another version
   6    a question was not answered with yes
-  7    diff, compare or drill has found a difference, check has found damage or a gap, backup has left one, or a failover would be incomplete
+  7    diff, compare or drill has found a difference, check has found damage or a gap, backup has left one, a failover would be incomplete, or checklist has found a risk
   130  interrupted
   141  the reader has closed the pipe";

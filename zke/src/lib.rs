@@ -24,6 +24,7 @@ mod walk;
 mod backups;
 mod data;
 mod drill;
+mod sessions;
 mod shell;
 mod top;
 

@@ -216,12 +216,16 @@ fn a_gap_is_reported() {
         [7]
         $ zke -s backup check 2>&1 > said | sed -f zxids
         warning: the backup has a gap: no point between SAVED and ZXID can be restored
+        error: the backup has a gap. To check only what came after it, add that history's folder to the URL
+        [7]
         $ zke --super backup --to backup |& sed -f zxids
         backed up to backup and proved: history 2 ends with ZXID
         $ zke -s backup history /app --since 1h 2>&1 > said | sed -f zxids
         warning: the log begins after --since, so earlier changes are missing. A backup may have them
         warning: the log lacks the changes between SAVED and ZXID
         1 change in the log from YYYY-MM-DD hh:mm:ss (ZXID) on
+        error: some changes are missing
+        [1]
     "#]]);
 }
 

@@ -16,6 +16,7 @@ mod kubernetes;
 mod login;
 mod move_in;
 mod reading;
+mod sessions;
 mod terminal;
 mod top;
 mod writing;

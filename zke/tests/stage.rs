@@ -19,7 +19,7 @@ pub(crate) const ZKE: &str = env!("CARGO_BIN_EXE_zke");
 
 pub(crate) struct Stage {
     dir: TempDir,
-    port: u16,
+    pub(crate) port: u16,
     runtime: Runtime,
     server: Option<(oneshot::Sender<()>, JoinHandle<()>, Client)>,
 }

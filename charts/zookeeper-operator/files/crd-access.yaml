@@ -164,6 +164,21 @@ spec:
                 description: The Secret.
                 nullable: true
                 type: string
+              usage:
+                description: How much of them the subtree takes. It is read about once a minute.
+                nullable: true
+                properties:
+                  bytes:
+                    description: Bytes of data.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  nodes:
+                    description: Number of nodes.
+                    format: int64
+                    nullable: true
+                    type: integer
+                type: object
             type: object
         required:
         - spec
@@ -328,6 +343,21 @@ spec:
                 description: The Secret.
                 nullable: true
                 type: string
+              usage:
+                description: How much of them the subtree takes. It is read about once a minute.
+                nullable: true
+                properties:
+                  bytes:
+                    description: Bytes of data.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  nodes:
+                    description: Number of nodes.
+                    format: int64
+                    nullable: true
+                    type: integer
+                type: object
             type: object
         required:
         - spec

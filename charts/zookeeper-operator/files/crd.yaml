@@ -2031,8 +2031,8 @@ spec:
                     type: string
                   history:
                     description: |-
-                      The history of the ensemble's own backup to restore. Needed if a copy has shipped there, too.
-                      It counts once: it is refused after a later history has taken its place.
+                      The history of the ensemble's own backup to restore. Needed if a copy has shipped there,
+                      too. It counts once: it is refused after a later history has taken its place.
                     format: int32
                     maximum: 999999.0
                     minimum: 1.0
@@ -6628,8 +6628,8 @@ spec:
                     type: string
                   history:
                     description: |-
-                      The history of the ensemble's own backup to restore. Needed if a copy has shipped there, too.
-                      It counts once: it is refused after a later history has taken its place.
+                      The history of the ensemble's own backup to restore. Needed if a copy has shipped there,
+                      too. It counts once: it is refused after a later history has taken its place.
                     format: int32
                     maximum: 999999.0
                     minimum: 1.0

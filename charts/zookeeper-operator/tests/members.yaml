@@ -276,6 +276,40 @@ tests:
               description: "The digest of its tree has differed from that of its leader in the last hour. Clients may have read wrong data, even if the member has repaired itself."
               runbook_url: docs/runbooks/ZooKeeperDigestMismatch.md
 
+  - name: a wave of expiries is told from the usual few
+    interval: 1m
+    input_series:
+      - {series: 'stale_sessions_expired{namespace="shop",ensemble="demo",member="1"}', values: '0x5 40x10'}
+      - {series: 'global_sessions{namespace="shop",ensemble="demo",member="1"}', values: '100x5 60x10'}
+      - {series: 'stale_sessions_expired{namespace="shop",ensemble="large",member="1"}', values: '0+5x16'}
+      - {series: 'global_sessions{namespace="shop",ensemble="large",member="1"}', values: '5000x16'}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: ZooKeeperSessionsExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
+            exp_annotations:
+              summary: Many sessions of ZooKeeper ensemble shop/demo have expired
+              description: Their clients have lost their locks. `zke sessions` names them, and the cause.
+              runbook_url: docs/runbooks/ZooKeeperSessionsExpiring.md
+      - {eval_time: 15m, alertname: ZooKeeperSessionsExpiring, exp_alerts: []}
+
+  - name: nodes that keep growing are a leak, and watches that came at once are none
+    interval: 1m
+    input_series:
+      - {series: 'ephemerals_count{namespace="shop",ensemble="demo",member="1"}', values: '100+50x80'}
+      - {series: 'watch_count{namespace="shop",ensemble="demo",member="1"}', values: '100x40 9000x40'}
+      - {series: 'global_sessions{namespace="shop",ensemble="demo",member="1"}', values: '10x81'}
+    alert_rule_test:
+      - eval_time: 79m
+        alertname: ZooKeeperClientLeak
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, kind: ephemeral nodes}
+            exp_annotations:
+              summary: Clients of ZooKeeper ensemble shop/demo pile up ephemeral nodes
+              description: They keep growing, and the sessions do not. `zke top` names who holds them.
+              runbook_url: docs/runbooks/ZooKeeperClientLeak.md
+
   - name: a member keeps lost writes until somebody deletes the folder
     interval: 1m
     input_series:

@@ -162,7 +162,12 @@ pub(crate) fn replay(
 
 /// Fails if the clock was ahead at `stop`, the first record after a time, and has passed that time
 /// again later. The next snapshot is later than the time, so the search ends there.
-fn refuse_jump(archive: &dyn Archive, point: Point, stop: &Record, rest: Records<'_>) -> Result<()> {
+fn refuse_jump(
+    archive: &dyn Archive,
+    point: Point,
+    stop: &Record,
+    rest: Records<'_>,
+) -> Result<()> {
     let Point::Time(time) = point else {
         return Ok(());
     };

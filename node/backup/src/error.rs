@@ -5,8 +5,6 @@ use std::path::PathBuf;
 
 use node_storage::StorageError;
 
-use crate::format::folder_name;
-
 /// The reason why a source cannot be read, or a backup or a seed cannot be written.
 #[derive(Debug, thiserror::Error)]
 #[expect(
@@ -48,8 +46,8 @@ pub enum Error {
         what: String,
     },
     #[error(
-        "{place} has the histories {open:?} of different ensembles, such as an original and its copy. Choose one: `zke check` describes them. Then set restore.history, or add its folder to the URL, like {place}/{}",
-        folder_name(open[0])
+        "{place} has the histories {open:?} of different ensembles, such as an original and its copy. Choose one: `zke check` describes them. Then set restore.history, or add its folder to the URL, like {place}/history.{:06}",
+        open[0]
     )]
     Undecided { place: String, open: Vec<u32> },
     #[error(

@@ -203,7 +203,11 @@ async fn a_time_gives_the_right_tree_or_an_error_whatever_the_clock_has_done() {
             model.pass(u64::from(step == jump_at));
             let last = model.work(1);
             model.0.lock().now = right + Duration::from_secs(10);
-            moments.extend((step != jump_at).then_some((right + Duration::from_secs(5), last, step)));
+            moments.extend((step != jump_at).then_some((
+                right + Duration::from_secs(5),
+                last,
+                step,
+            )));
             if random.u8(..4) == 0 && step != jump_at {
                 shipper.back_up(model.now()).await.unwrap();
             }

@@ -41,9 +41,10 @@ async fn both_go_on_whoever_comes_first_and_a_restore_must_choose() {
             for model in [&copy, &production] {
                 model.pass(24);
                 model.work(2);
-                let warning = back_up(model).await.warning.unwrap();
-                assert!(warning.contains("is another's"), "{warning}");
+                assert!(back_up(model).await.warning.is_some());
             }
+            let warning = back_up(&production).await.warning.unwrap();
+            assert!(warning.contains("is another's"), "{warning}");
             assert_eq!(choices(&store).await.len(), 2);
         }
         let (own, other) = (back_up(&production).await, back_up(&copy).await);

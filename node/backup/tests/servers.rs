@@ -64,7 +64,7 @@ impl Server {
             .unwrap();
     }
 
-    fn shipper(&self, folder: &Path) -> Shipper {
+    fn shipper(&self, folder: &Path, abandon: &[u32]) -> Shipper {
         let servers = Servers {
             builder: superuser(),
             addresses: vec![self.address.clone()],
@@ -72,7 +72,10 @@ impl Server {
         Shipper::new(
             Arc::new(servers),
             Bucket::open(folder.to_str().unwrap()).unwrap(),
-            ShipOptions::default(),
+            ShipOptions {
+                abandon: abandon.to_vec(),
+                ..ShipOptions::default()
+            },
         )
     }
 }
@@ -89,7 +92,7 @@ fn free_ports<const N: usize>() -> [u16; N] {
 
 /// Writes and ships. Returns the stats that `/app` has had.
 async fn work(server: &Server, folder: &Path) -> Vec<Stat> {
-    let (client, shipper) = (server.client.clone(), server.shipper(folder));
+    let (client, shipper) = (server.client.clone(), server.shipper(folder, &[]));
     client
         .create("/app", "", CreateMode::Persistent)
         .await
@@ -195,11 +198,8 @@ async fn a_server_is_backed_up_restored_to_an_earlier_point_and_backed_up_again(
         assert!(stat.czxid.epoch() >= Epoch(1000));
         assert_eq!(server.client.get("/app").await.unwrap().0, "3");
         assert_eq!(server.client.exists("/lock").await.unwrap(), None);
-        server
-            .shipper(&folder)
-            .back_up(Timestamp::now())
-            .await
-            .unwrap();
+        let shipper = server.shipper(&folder, &[1]);
+        shipper.back_up(Timestamp::now()).await.unwrap();
         assert!(
             read(&backup, Point::Latest)
                 .await
@@ -245,7 +245,7 @@ async fn a_large_tree_comes_back_in_a_standalone_server() {
             .await
             .unwrap();
     }
-    let (shipper, began) = (server.shipper(&folder), Instant::now());
+    let (shipper, began) = (server.shipper(&folder, &[]), Instant::now());
     shipper.back_up(Timestamp::now()).await.unwrap();
     println!("backup and proof of {nodes} nodes: {:?}", began.elapsed());
     let writes = async {

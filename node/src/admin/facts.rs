@@ -308,6 +308,7 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::GetStoredStat => "GETSS",
         OpCode::ShedClients => "SHED",
         OpCode::Top => "TOP",
+        OpCode::ReadSessions => "RSES",
         OpCode::Sync => "SYNC",
         OpCode::SetWatches => "SETW",
         OpCode::SetWatches2 => "STW2",

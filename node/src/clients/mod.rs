@@ -8,6 +8,7 @@ pub mod outbox;
 pub(crate) mod release;
 pub mod replies;
 pub(crate) mod sampler;
+pub(crate) mod seen;
 pub mod unanswered;
 pub(crate) mod warnings;
 pub mod write_queue;

@@ -277,6 +277,8 @@ pub struct Connection {
     pub(crate) is_reader: AtomicBool,
     /// True if the client was heard since the driver last asked.
     pub touched: AtomicBool,
+    /// True if the server has ended it.
+    pub(crate) is_dropped: AtomicBool,
     /// Number of received frames.
     pub received: AtomicU64,
     /// Number of sent frames.
@@ -303,6 +305,7 @@ impl Connection {
             timeout_ms: AtomicI32::new(0),
             is_reader: AtomicBool::new(false),
             touched: AtomicBool::new(false),
+            is_dropped: AtomicBool::new(false),
             received: AtomicU64::new(0),
             sent: AtomicU64::new(0),
             heard_ms: AtomicU64::new(0),

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use node_core::limits;
 use node_core::member::work::{self, Work};
+use node_core::proto::txn::Txn;
 
 use super::Driver;
 use super::deletions::Deletions;
@@ -22,7 +23,21 @@ impl Driver {
                 match (&work, &mut self.audit) {
                     // Like Apache's, a standalone server shows no configuration.
                     (Work::SetConfig { .. }, _) if self.shared.config.quorum.is_none() => continue,
-                    (Work::Apply { entry, waiting, .. }, audit) => {
+                    (
+                        Work::Apply {
+                            entry,
+                            waiting,
+                            closing,
+                            ..
+                        },
+                        audit,
+                    ) => {
+                        if let Txn::CloseSession { .. } = entry.txn {
+                            let open = closing.and_then(|it| self.clients.open(it));
+                            let (tree, open) = (replica.tree(), open.as_deref());
+                            self.departures
+                                .ended(&self.shared, tree, &entry.header, open);
+                        }
                         applied.add(metrics, entry);
                         self.site_requests.applied(&entry.header);
                         deletions.note(metrics, replica.tree(), entry);

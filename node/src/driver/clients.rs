@@ -16,9 +16,12 @@ use node_core::replica::Replica;
 use node_core::replica::watch::{ConnectionId, WatchTable};
 use node_core::zxid::{SessionId, Zxid};
 
+use zoo::sessions::Event;
+
 use super::trace::Late;
 use crate::clients::memory::Part;
 use crate::clients::outbox::Connection;
+use crate::clients::seen::{now_ms, with_line};
 use crate::clients::unanswered::Write;
 use crate::measure::Totals;
 use crate::net::pipelined::{self, Excess};
@@ -102,7 +105,7 @@ impl LocalClients {
         self.open(id).map_or(SessionId(0), |it| it.session())
     }
 
-    fn open(&self, id: ConnectionId) -> Option<Arc<Connection>> {
+    pub(super) fn open(&self, id: ConnectionId) -> Option<Arc<Connection>> {
         self.shared.connections.lock().get(&id).cloned()
     }
 
@@ -227,6 +230,12 @@ impl Clients for LocalClients {
         let (session, timeout_ms) = (response.session.0, response.timeout_ms);
         connection.timeout_ms.store(timeout_ms, Ordering::Relaxed);
         connection.session.store(session, Ordering::Release);
+        if timeout_ms > 0 {
+            let journal = &self.shared.journal;
+            with_line(&connection, Event::Connected, now_ms(), |it| {
+                journal.add(&it)
+            });
+        }
         self.sent(connection, waiting);
     }
 

@@ -294,6 +294,8 @@ impl Driver {
         cause.inspect(|cause| self.shared.metrics.counted.leaves.add(*cause));
         let cause = cause.map(|cause| tracing::field::display(cause.name()));
         tracing::info!(state = ?role.state, epoch = %role.epoch, leader, why = role.why, cause, "role");
+        let words = format!("{:?} in epoch {}, leader {leader}", role.state, role.epoch);
+        super::sessions::note_server(&self.shared, zoo::sessions::Event::Role, &words);
         self.count_role(role);
     }
 }

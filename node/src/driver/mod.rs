@@ -22,6 +22,7 @@ mod pacing;
 mod persist;
 mod replacement;
 mod requests;
+mod sessions;
 mod site_requests;
 mod trace;
 
@@ -101,6 +102,7 @@ pub struct Driver {
     /// The unanswered writes of closed connections. They still take up memory, here or on the
     /// leader.
     abandoned: Vec<(SessionId, ConnectionId, Vec<Write>)>,
+    departures: sessions::Departures,
 }
 
 impl Driver {
@@ -115,6 +117,7 @@ impl Driver {
         started: Instant,
     ) -> anyhow::Result<Self> {
         shared.configure(&mut shared.replica.write());
+        sessions::note_server(&shared, zoo::sessions::Event::Started, "");
         let audit = shared.config.audit.as_ref();
         let budget = shared.status.lock().memory.budget;
         let peak = shared.replica.read().tree().replayed_peak();
@@ -140,6 +143,7 @@ impl Driver {
             time_slice: threads::TimeSlice::new(limits::BATCH_TIME),
             backlog: (0, Duration::ZERO),
             abandoned: Vec::new(),
+            departures: Default::default(),
             shared,
             report,
         })

@@ -130,6 +130,7 @@ impl Driver {
             self.requests.handshakes.remove(&connection.id);
             return self.event(Event::Closed(connection.id)).await;
         }
+        self.departures.left(&self.shared, &connection);
         // The client's last sign of life counts, too.
         let heard = std::mem::take(&mut *self.shared.last_touches.lock());
         let closed = Waiting::Change(Change::Closed(session, connection));

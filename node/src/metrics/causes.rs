@@ -1,4 +1,5 @@
-//! Counts why this server has dropped learners and given up leaders. Time is an argument.
+//! Counts why this server has dropped learners and given up leaders, and why sessions have
+//! expired. Time is an argument.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -7,6 +8,7 @@ use node_core::limits;
 use node_core::peer::cause::{DropCause, LeaveCause};
 use node_core::zxid::ServerId;
 use parking_lot::Mutex;
+use zoo::sessions::Cause;
 
 use super::reading::{Reading, Series, labelled};
 
@@ -21,6 +23,23 @@ pub(crate) struct Drops {
 /// The roles that have ended.
 #[derive(Debug, Default)]
 pub(crate) struct Leaves(Mutex<BTreeMap<LeaveCause, u64>>);
+
+/// The sessions of this server's clients that have expired.
+#[derive(Debug, Default)]
+pub(crate) struct Expiries(Mutex<BTreeMap<Cause, u64>>);
+
+impl Expiries {
+    pub(crate) fn add(&self, cause: Cause) {
+        *self.0.lock().entry(cause).or_default() += 1;
+    }
+}
+
+impl Reading for &Expiries {
+    fn series(self, _: Instant) -> Vec<Series> {
+        let known = [Cause::Silent, Cause::Disconnected, Cause::ServerAway];
+        by_cause(&self.0.lock(), &known, Cause::name)
+    }
+}
 
 impl Drops {
     /// Counts one. Returns true if it is news: a learner that is refused calls again several times

@@ -9,7 +9,7 @@ use node_core::limits::{self, Limit};
 use node_core::proto::election::PeerState;
 use node_core::replica::tree::Quota;
 
-use super::causes::{Drops, Leaves};
+use super::causes::{Drops, Expiries, Leaves};
 use super::leadership::{Leadership, REASONS};
 use super::reading::{Reading, Series, labelled, states};
 use super::tally::NAME_BYTES;
@@ -133,6 +133,7 @@ table! {
         elections: Count, Counter, "looking_count", "Times that this server began to look for a leader.";
         drops: Drops, Counter, "zookeeper_node_learners_dropped", "Learners that this server has dropped or refused, by `cause`.";
         leaves: Leaves, Counter, "zookeeper_node_leaders_given_up", "Times that it has given up a leader, or given up leading, by `cause`.";
+        expiries: Expiries, Counter, "zookeeper_node_session_expiries_total", "Sessions of this server's clients that have expired, by [`cause`](../guide/sessions.md#the-cause).";
         proposals: Count, Counter, "proposal_count", "Transactions that this server proposed as the leader.";
         commits: Count, Counter, "commit_count", "Transactions that this server committed as the leader.";
         learner_proposals: Count, Counter, "learner_proposal_received_count", "Transactions that this server logged as a learner.";

@@ -6,6 +6,7 @@ pub mod home;
 pub mod keys;
 pub mod network;
 pub mod server_list;
+pub mod sessions;
 pub mod site;
 pub mod usage;
 pub mod words;

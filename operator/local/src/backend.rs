@@ -10,6 +10,7 @@ use operator_model::membership::{Address, Membership, Role, Server, ServerId, wi
 use operator_model::plan::{Step, rebalance::Round, written_by};
 use operator_model::resolve::{Facts, resolve};
 use operator_model::status::Now;
+use operator_model::status::{with_wrong_manifest, worth_writing};
 use operator_model::wanted::accepted::keep_sessions;
 use operator_model::wanted::desired::{Desired, desired};
 use operator_model::wanted::live;
@@ -17,7 +18,6 @@ use operator_model::wanted::render::{
     NO_NEW_HISTORY, kept_session_secret, peer_type, session_secret, super_digest,
 };
 use operator_model::wanted::valid_spec::ValidSpec;
-use operator_model::status::{Now, with_wrong_manifest, worth_writing};
 use operator_reconcile::backend::{
     Backend, BackendError, ask_all, leader_first, refuse_below_floor, removal, rewrite,
 };

@@ -25,7 +25,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use operator_model::crd::ZooKeeperEnsembleStatus;
 use operator_model::plan::Plan;
 use operator_model::resolve::resume;
 use operator_model::status::{LastPass, Now, blocked};

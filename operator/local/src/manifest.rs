@@ -8,7 +8,7 @@ use operator_model::crd::{MANIFEST_FILE, ZooKeeperEnsemble, ZooKeeperEnsembleSta
 use operator_model::wanted::accepted::{as_accepted, validate_after};
 use operator_model::wanted::memory::Limit;
 use operator_model::wanted::valid_spec::ValidSpec;
-use operator_model::wanted::validate::{Problem, read_manifest, parse};
+use operator_model::wanted::validate::{Problem, parse, read_manifest};
 
 /// The manifest in force, and the file that it was read from.
 #[derive(Debug)]

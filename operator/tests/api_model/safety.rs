@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use operator::crd::sites::SiteSpec;
 use operator::membership::{Membership, Role, ServerId};
 use serde_json::Value;
 
@@ -113,6 +114,10 @@ fn before_stop(world: &mut World, key: &Key, pod: &Value) {
             .follow
             .filter(|it| it.promote_at.is_none() || it.secret_name.is_some());
         let is_to_follow = has_own_history && follow.is_some();
+        let is_heir = |site: &SiteSpec| {
+            world.sites.promoted.as_ref() == Some(&site.name) && site.may_succeed != Some(false)
+        };
+        let is_to_follow = is_to_follow || it.sites.iter().any(is_heir);
         it.suspended || is_to_follow || is_lost && it.recover_from.is_some()
     }) {
         return;

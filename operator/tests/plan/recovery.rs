@@ -216,9 +216,9 @@ fn a_point_in_the_own_backup_counts_only_in_its_newest_history_unless_another_is
     let (until, clone) = ("until: '0x5'", "url: 's3://other', until: '0x5'");
     for (first, corrected, wanted) in [
         (until, until, (Some(2), Some("0x5"))),
-        (until, "", (None, None)),
+        (until, "", (Some(2), None)),
         (until, "until: '0x5', history: 1", (Some(1), Some("0x5"))),
-        (clone, clone, (None, None)),
+        (clone, clone, (Some(2), None)),
         (clone, until, (Some(2), Some("0x5"))),
     ] {
         let (begun, corrected) = (with(until), with(corrected));

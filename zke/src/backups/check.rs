@@ -56,7 +56,9 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
     let open = source.open_histories().await?;
     ensure!(
         open.len() < 2,
-        Exit::Different.because(format!("the histories {open:?} are of different ensembles, so a restore must name one"))
+        Exit::Different.because(format!(
+            "the histories {open:?} are of different ensembles, so a restore must name one"
+        ))
     );
     ensure!(
         !has_gap,

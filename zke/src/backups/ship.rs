@@ -37,9 +37,14 @@ impl Backup {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         start_log("warn");
         let folder = self.to.trim_start_matches("file://");
-        let parent = Path::new(folder).parent().filter(|it| !folder.contains("://") && *it != "");
+        let parent = Path::new(folder)
+            .parent()
+            .filter(|it| !folder.contains("://") && *it != "");
         if let Some(parent) = parent.filter(|it| !it.exists()) {
-            bail!(Exit::NotFound.because(format!("there is no folder {}. Mount its volume, or create it", parent.display())));
+            bail!(Exit::NotFound.because(format!(
+                "there is no folder {}. Mount its volume, or create it",
+                parent.display()
+            )));
         }
         let progress = Progress::start(format!("backing up to {}", self.to));
         let options = ShipOptions {

@@ -13,7 +13,12 @@ use crate::walk::BATCH;
 /// Reads a file, or stdin for `-`.
 pub(super) fn read_file(file: &Path) -> Result<Vec<u8>> {
     let failed = || format!("cannot read {}", file.display());
-    let too_large = || format!("{} has 1 GiB or more. Split it by subtrees, or use `restore --from`", file.display());
+    let too_large = || {
+        format!(
+            "{} has 1 GiB or more. Split it by subtrees, or use `restore --from`",
+            file.display()
+        )
+    };
     let input: Box<dyn Read> = match file == Path::new("-") {
         true => Box::new(io::stdin()),
         false => {
@@ -23,7 +28,10 @@ pub(super) fn read_file(file: &Path) -> Result<Vec<u8>> {
         }
     };
     let mut bytes = Vec::new();
-    input.take(FILE_BYTES).read_to_end(&mut bytes).with_context(failed)?;
+    input
+        .take(FILE_BYTES)
+        .read_to_end(&mut bytes)
+        .with_context(failed)?;
     anyhow::ensure!((bytes.len() as u64) < FILE_BYTES, too_large());
     Ok(bytes)
 }

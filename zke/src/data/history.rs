@@ -36,6 +36,11 @@ impl History {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let (top, source) = (cx.path(&self.path)?, cx.source().await?);
         let mut is_whole = self.check_range(cx, &source).await?;
+        let since_ms = match self.since {
+            Some(Point::Time(time)) => time.as_millisecond(),
+            _ => 0,
+        };
+        let clients = &cx.clients(since_ms).await?;
         let progress = Progress::start("opening the log");
         let mut log = source.transactions(
             self.since.unwrap_or(Point::Zxid(Zxid::ZERO)),
@@ -72,20 +77,20 @@ impl History {
                     is_one_node: true,
                 };
                 if self.each {
-                    change.show(cx, &mut lines)?
+                    change.show(cx, clients, &mut lines)?
                 } else {
                     groups.add(change)
                 }
             }
             while let Some(group) = groups.pop_closed(header.time) {
-                group.show(cx, &mut lines)?;
+                group.show(cx, clients, &mut lines)?;
             }
         };
         // All before a damaged record is worth showing.
         groups
             .open
             .iter()
-            .try_for_each(|group| group.show(cx, &mut lines))?;
+            .try_for_each(|group| group.show(cx, clients, &mut lines))?;
         lines.flush()?;
         end?;
         if unfolder.may_miss_nodes {
@@ -252,7 +257,7 @@ impl Group {
             && now_ms.abs_diff(self.first.time) <= LONGEST_MS
     }
 
-    fn show(&self, cx: &Context, lines: &mut Lines) -> Result<()> {
+    fn show(&self, cx: &Context, clients: &HashMap<u64, String>, lines: &mut Lines) -> Result<()> {
         let Self { action, count, .. } = *self;
         let path = cx.root.leave(&self.path).expect("it is within the top");
         let (first, last, session) = (
@@ -260,9 +265,10 @@ impl Group {
             self.last.zxid.to_string(),
             self.first.session.to_string(),
         );
+        let client = clients.get(&self.first.session.0.cast_unsigned());
         if cx.output.is_json() {
             let time = time::utc(self.first.time);
-            return lines.json(&json!({"time": time, "first": first, "last": last, "session": session, "action": action, "count": count, "path": path}));
+            return lines.json(&json!({"time": time, "first": first, "last": last, "session": session, "client": client, "action": action, "count": count, "path": path}));
         }
         let nodes = match action {
             _ if count == 1 => path.to_owned(),
@@ -285,8 +291,9 @@ impl Group {
         } else {
             format!("{first}..{last}")
         };
+        let client = client.map(|it| format!("  ({it})")).unwrap_or_default();
         lines.line(&format!(
-            "{}  {zxids:24}  session {session}  {verb} {nodes}",
+            "{}  {zxids:24}  session {session}  {verb} {nodes}{client}",
             time::local(self.first.time)
         ))
     }

@@ -33,6 +33,10 @@ impl Lock {
             return Ok(());
         }
         let addresses = match view {
+            View::Live(_) if cx.login.is_super => {
+                let clients = cx.clients(i64::MAX).await?.into_iter();
+                clients.map(|(id, it)| (format!("{id:#x}"), it)).collect()
+            }
             View::Live(_) => addresses(&cx.servers().await?).await?,
             View::Stored(..) => HashMap::new(),
         };
@@ -152,7 +156,9 @@ async fn addresses(servers: &Servers) -> Result<HashMap<String, String>> {
         }
     }
     if all.is_empty() {
-        output::note("to see the addresses, add `cons` to the servers' 4lw.commands.whitelist");
+        output::note(
+            "to see the addresses, add --super, or `cons` to the servers' 4lw.commands.whitelist",
+        );
     }
     Ok(all)
 }

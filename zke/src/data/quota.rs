@@ -134,15 +134,26 @@ async fn change(cx: &mut Context, view: &View, top: &str, given: [Option<i64>; 4
 
 /// The quotas at, above and below a node.
 async fn related(view: &View, top: &str) -> Result<Vec<(String, Limits)>> {
-    let (mut walk, mut all) = (
-        Walk::start(view.clone(), path::QUOTA, Detail::Data, None).await?,
-        Vec::new(),
-    );
-    while let Some((_, entry)) = walk.next().await? {
+    // A tenant may read only the nodes of its own quota, so nothing above them is listed.
+    let parents = std::iter::successors(Some(top), |it| (*it != "/").then(|| path::parent(it)));
+    let above = parents.skip(1).filter(|it| *it != "/");
+    let above = Vec::from_iter(above.map(|it| (node(it, LIMITS), false)));
+    let mut entries = Vec::from_iter(view.read(above, Detail::Data).await?.into_iter().flatten());
+    entries.retain(|it| !it.is_hidden);
+    let own = format!("{}{}", path::QUOTA, top.trim_end_matches('/'));
+    if view.read(vec![(own.clone(), false)], Detail::Stat).await?[0].is_some() {
+        let mut walk = Walk::start(view.clone(), &own, Detail::Data, None).await?;
+        while let Some((_, entry)) = walk.next().await? {
+            entries.push(entry);
+        }
+        walk.finish()?;
+    }
+    let mut all = Vec::new();
+    for entry in entries {
         let limited = path::parent(&entry.path)
             .get(path::QUOTA.len()..)
             .unwrap_or_default();
-        if entry.name() == LIMITS && (is_within(limited, top) || is_within(top, limited)) {
+        if entry.name() == LIMITS {
             let it = StatsTrack::parse(&String::from_utf8_lossy(entry.bytes()));
             let [hard_nodes, hard_bytes] =
                 [it.count_hard_limit(), it.byte_hard_limit()].map(|it| it.unwrap_or(NONE));
@@ -152,7 +163,7 @@ async fn related(view: &View, top: &str) -> Result<Vec<(String, Limits)>> {
             ));
         }
     }
-    walk.finish().map(|()| all)
+    Ok(all)
 }
 
 fn node(top: &str, name: &str) -> String {

@@ -24,7 +24,7 @@ pub(crate) struct Kube {
     /// The ensemble's namespace [default: that of the context]
     #[arg(short, long, global = true)]
     namespace: Option<String>,
-    /// Let `status` list the ensembles of all namespaces
+    /// Let `status` and `checklist` take the ensembles of all namespaces
     #[arg(short = 'A', long, global = true)]
     pub(super) all_namespaces: bool,
     /// The context in the kubeconfig [default: the current one]
@@ -47,7 +47,9 @@ impl Kube {
             ("--kubeconfig", kubeconfig),
             ("--as", self.impersonated.clone()),
         ];
-        let given = all.into_iter().filter_map(|(flag, it)| Some([flag.into(), it?]));
+        let given = all
+            .into_iter()
+            .filter_map(|(flag, it)| Some([flag.into(), it?]));
         given.flatten().collect()
     }
 
@@ -84,7 +86,11 @@ impl Cluster {
         );
         let client = Client::try_from(config)
             .context("cannot use the kubeconfig's credentials or the proxy")?;
-        Ok(Self { client, title, flags: kube.flags() })
+        Ok(Self {
+            client,
+            title,
+            flags: kube.flags(),
+        })
     }
 
     pub(super) fn api<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>>(

@@ -3,6 +3,7 @@
 //! command may be interrupted at any time.
 
 pub mod change;
+mod checklist;
 pub mod manifest;
 pub mod move_in;
 pub mod redact;
@@ -98,6 +99,14 @@ pub(crate) enum Command {
         #[command(flatten)]
         around: switch::Around,
     },
+    /// Go through the production checklist, for one ensemble, all of them or a manifest
+    Checklist {
+        #[command(flatten)]
+        named: Named,
+        /// A manifest, in place of a running ensemble
+        #[arg(short, long, value_name = "FILE", conflicts_with = "name")]
+        file: Option<PathBuf>,
+    },
     /// Stop all members, and keep their data
     Suspend(Changed),
     /// Start a suspended ensemble
@@ -152,13 +161,21 @@ pub(crate) async fn run(
             show::list(output, &Cluster::connect(kube).await?.list(kube).await?)
         }
         Command::Status(named) => {
- let (place, ensemble) = find(named).await?;
- show::status(output, &place, &ensemble)
-}
+            let (place, ensemble) = find(named).await?;
+            show::status(output, &place, &ensemble)
+        }
         Command::Why(named) => {
- let (place, ensemble) = find(named).await?;
- show::why(output, &place, &ensemble)
-}
+            let (place, ensemble) = find(named).await?;
+            show::why(output, &place, &ensemble)
+        }
+        Command::Checklist { named, file } => {
+            let all = match file {
+                Some(file) => vec![checklist::read(&file)?],
+                None if named.name.is_some() || default.is_some() => vec![find(named).await?.1],
+                None => Cluster::connect(kube).await?.list(kube).await?,
+            };
+            checklist::run(output, &all)
+        }
         Command::Restart(changed) => order(changed).await?.restart().await,
         Command::MoveLeader { changed, to } => order(changed).await?.move_leader(to).await,
         Command::Replace {

@@ -17,7 +17,7 @@ use super::cluster::Kube;
 use super::place::Place;
 use super::promote::{Guard, Proof};
 use super::show;
-use super::switch::{Around, take_over_from};
+use super::switch::{Around, last_write};
 use crate::output::{self, Exit, Output, Progress};
 
 /// The flags for following a change.
@@ -292,8 +292,8 @@ impl Order {
             checked.warn()?;
             config = checked.config;
             if let Some(home) = checked.home {
-                let site = (place, &self.ensemble);
-                proof.drained = Some(take_over_from((output, self.wait), home, site).await?);
+                let home = Self::new(output, home.0, home.1, self.wait)?;
+                proof.drained = Some(home.drain_into((place, &self.ensemble)).await?);
             }
         } else if around.is_used() {
             return refuse("is no site, so --dry-run, --home and --other-site do not apply");
@@ -310,6 +310,29 @@ impl Order {
             .await
     }
 
+    /// Ends the writes of this home, and suspends it once the site has them all. Returns a zxid
+    /// that the site must have on disk.
+    async fn drain_into(&self, site: (&Place, &ZooKeeperEnsemble)) -> Result<u64> {
+        self.confirm("will refuse writes, and be suspended once the site has them all")?;
+        // A site that cannot be reached must not cost home a single write.
+        last_write(site).await?;
+        let drained = async {
+            self.give(Change::HoldWrites(true)).await?;
+            last_write(site).await
+        };
+        match drained.await {
+            Ok(last) => {
+                self.give(Change::Suspended(true)).await?;
+                self.set(&Change::HoldWrites(false)).await?;
+                Ok(last)
+            }
+            Err(error) => {
+                self.set(&Change::HoldWrites(false)).await?;
+                Err(error.context("home takes writes again, and nothing was promoted"))
+            }
+        }
+    }
+
     fn check_awake(&self) -> Result<()> {
         ensure!(
             !self.ensemble.spec.suspended,
@@ -319,7 +342,7 @@ impl Order {
         Ok(())
     }
 
-    pub(super) fn confirm(&self, effect: &str) -> Result<()> {
+    fn confirm(&self, effect: &str) -> Result<()> {
         self.output.confirm(&format!(
             "{} in {} {effect}. Go on?",
             self.name,
@@ -327,11 +350,11 @@ impl Order {
         ))
     }
 
-    pub(super) async fn set(&self, change: &Change) -> Result<()> {
+    async fn set(&self, change: &Change) -> Result<()> {
         self.place.change(&self.ensemble, change).await
     }
 
-    pub(super) async fn give(&self, change: Change) -> Result<()> {
+    async fn give(&self, change: Change) -> Result<()> {
         self.set(&change).await?;
         self.follow(&change).await
     }

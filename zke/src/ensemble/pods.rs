@@ -11,8 +11,14 @@ use kube::{Api, Client, ResourceExt};
 
 pub(crate) struct Pods {
     client: Client,
-    /// Each address with its `namespace/name`, and the time of the look-up.
-    known: BTreeMap<String, (Option<String>, Instant)>,
+    /// Each address with its pod, and the time of the look-up.
+    known: BTreeMap<String, (Option<Named>, Instant)>,
+}
+
+struct Named {
+    /// `namespace/name`.
+    name: String,
+    since_ms: i64,
 }
 
 impl Pods {
@@ -35,11 +41,17 @@ impl Pods {
     }
 
     pub(crate) fn name(&self, host: &str) -> Option<String> {
-        self.known.get(host)?.0.clone()
+        self.name_at(host, i64::MAX)
+    }
+
+    /// A younger pod has taken the address over from another.
+    pub(crate) fn name_at(&self, host: &str, time_ms: i64) -> Option<String> {
+        let pod = self.known.get(host)?.0.as_ref()?;
+        (pod.since_ms <= time_ms).then(|| pod.name.clone())
     }
 
     /// Looks in all namespaces, or else in the ensemble's.
-    async fn find(&self, host: &str) -> Option<String> {
+    async fn find(&self, host: &str) -> Option<Named> {
         let wanted = format!("status.podIP={host},status.phase=Running");
         let wanted = ListParams::default().fields(&wanted);
         let client = || self.client.clone();
@@ -50,7 +62,12 @@ impl Pods {
         // A pod in the network of its node shares the address with all else there.
         let has_own = |it: &&Pod| it.spec.as_ref().and_then(|it| it.host_network) != Some(true);
         let pod = pods.iter().find(has_own)?;
-        Some(format!("{}/{}", pod.namespace()?, pod.name_any()))
+        let started = pod.status.as_ref().and_then(|it| it.start_time.clone());
+        let since = started.or(pod.creation_timestamp());
+        Some(Named {
+            name: format!("{}/{}", pod.namespace()?, pod.name_any()),
+            since_ms: since.map_or(0, |it| it.0.as_millisecond()),
+        })
     }
 }
 

@@ -39,6 +39,8 @@ pub(crate) struct Reach {
     pub(crate) names: BTreeMap<String, String>,
     /// `None` outside of Kubernetes.
     pub(crate) pods: Option<Pods>,
+    /// The names of its sites.
+    pub(crate) sites: Vec<String>,
     _forwards: JoinSet<()>,
 }
 
@@ -111,6 +113,7 @@ pub(super) async fn reach_at(
             Place::Cluster(cluster) => Some(Pods::new(cluster.client.clone())),
             Place::Folder(_) => None,
         },
+        sites: Vec::from_iter(ensemble.spec.sites.iter().map(|it| it.name.clone())),
         _forwards: forwards,
     })
 }

@@ -31,7 +31,9 @@ pub(super) fn status_of(ensemble: &ZooKeeperEnsemble) -> Result<&ZooKeeperEnsemb
 pub(super) fn list(output: Output, all: &[ZooKeeperEnsemble]) -> Result<()> {
     let verdicts = Vec::from_iter(all.iter().map(verdict_by_age));
     if output.is_json() {
-        all.iter().zip(&verdicts).try_for_each(|(it, verdict)| as_json(it, verdict))?;
+        all.iter()
+            .zip(&verdicts)
+            .try_for_each(|(it, verdict)| as_json(it, verdict))?;
         return verdicts.iter().try_for_each(refuse_stale);
     }
     if all.is_empty() {
@@ -70,7 +72,10 @@ pub(super) fn list(output: Output, all: &[ZooKeeperEnsemble]) -> Result<()> {
 }
 
 fn verdict_by_age(ensemble: &ZooKeeperEnsemble) -> Verdict {
-    Verdict::of(&ensemble.status.clone().unwrap_or_default(), Timestamp::now())
+    Verdict::of(
+        &ensemble.status.clone().unwrap_or_default(),
+        Timestamp::now(),
+    )
 }
 
 fn verdict_at(place: &Place, ensemble: &ZooKeeperEnsemble) -> Verdict {
@@ -279,7 +284,12 @@ pub(super) fn why(output: Output, place: &Place, ensemble: &ZooKeeperEnsemble) -
     refuse_stale(&verdict)
 }
 
-fn explain(output: Output, ensemble: &ZooKeeperEnsemble, verdict: &Verdict, target: &str) -> Result<()> {
+fn explain(
+    output: Output,
+    ensemble: &ZooKeeperEnsemble,
+    verdict: &Verdict,
+    target: &str,
+) -> Result<()> {
     let status = status_of(ensemble)?;
     let plan = &status.plan;
     if output.is_json() {
@@ -391,7 +401,10 @@ fn as_json(ensemble: &ZooKeeperEnsemble, verdict: &Verdict) -> Result<()> {
     )
 }
 
-fn headline<'a>(ensemble: &'a ZooKeeperEnsemble, verdict: &Verdict) -> Result<&'a ZooKeeperEnsembleStatus> {
+fn headline<'a>(
+    ensemble: &'a ZooKeeperEnsemble,
+    verdict: &Verdict,
+) -> Result<&'a ZooKeeperEnsembleStatus> {
     let status = status_of(ensemble)?;
     output::line(format!("{}: {}", ensemble.name_any(), verdict.reason))?;
     if verdict.health != Health::Healthy && !verdict.message.is_empty() {

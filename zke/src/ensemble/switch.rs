@@ -1,5 +1,4 @@
-//! `promote` for a site: gathers the facts for a [`Survey`], and takes the writes away from a home
-//! that still runs.
+//! `promote` for a site: gathers the facts for a [`Survey`].
 
 use std::collections::BTreeMap;
 
@@ -13,10 +12,8 @@ use operator_model::crd::sharing::ZooKeeperAccess;
 use operator_model::tenant::{GRANT_PREFIX, GRANTS, Tenant};
 use serde_json::json;
 
-use super::change::Change;
 use super::cluster::{Kube, answer};
 use super::failover::{Finding, Survey, Verdict};
-use super::order::{Order, Wait};
 use super::place::Place;
 use super::{reach, show};
 use crate::output::{self, Exit, Output, Progress};
@@ -131,36 +128,8 @@ fn tell(finding: &Finding) {
     output::note(format!("{verdict:8}{:9}{}", finding.check, finding.message));
 }
 
-/// Ends home's writes, and suspends it once the site has them all. Returns a zxid that the site
-/// must have on disk.
-pub(super) async fn take_over_from(
-    (output, wait): (Output, Wait),
-    (place, home): (Place, ZooKeeperEnsemble),
-    site: (&Place, &ZooKeeperEnsemble),
-) -> Result<u64> {
-    let home = Order::new(output, place, home, wait)?;
-    home.confirm("will refuse writes, and be suspended once the site has them all")?;
-    // A site that cannot be reached must not cost home a single write.
-    last_write(site).await?;
-    let drained = async {
-        home.give(Change::HoldWrites(true)).await?;
-        last_write(site).await
-    };
-    match drained.await {
-        Ok(last) => {
-            home.give(Change::Suspended(true)).await?;
-            home.set(&Change::HoldWrites(false)).await?;
-            Ok(last)
-        }
-        Err(error) => {
-            home.set(&Change::HoldWrites(false)).await?;
-            Err(error.context("home takes writes again, and nothing was promoted"))
-        }
-    }
-}
-
-/// The zxid of the site's own session, which comes after every write that home has taken so far.
-async fn last_write((place, site): (&Place, &ZooKeeperEnsemble)) -> Result<u64> {
+/// A zxid that the site has reached, and that no write which home has taken so far comes after.
+pub(super) async fn last_write((place, site): (&Place, &ZooKeeperEnsemble)) -> Result<u64> {
     let _progress = Progress::start("waiting for the site to have all writes");
     let reach = reach::reach_at(place, site, false).await?;
     let client = Client::builder().connect_to(reach.endpoints.clone()).await;

@@ -41,6 +41,7 @@ impl Top {
         );
         let servers = cx.servers().await?;
         cx.refuse_chroot()?;
+        cx.note_sites();
         let mut addresses = servers.servers().await?;
         addresses.sort();
         addresses.dedup();

@@ -510,6 +510,42 @@ groups:
           description: The digest of its tree has differed from that of its leader in the last hour. Clients may have read wrong data, even if the member has repaired itself.
           runbook_url: docs/runbooks/ZooKeeperDigestMismatch.md
 
+      # Only a leader counts, so the sum has each session once.
+      - alert: ZooKeeperSessionsExpiring
+        expr: |-
+          (sum by (namespace, ensemble) (increase(stale_sessions_expired{ensemble!=""}[5m]))
+            unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1)
+          > 10 > 0.2 * max by (namespace, ensemble) (max_over_time(global_sessions{ensemble!=""}[10m]))
+        labels: {severity: warning}
+        annotations:
+          summary: Many sessions of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} have expired
+          description: Their clients have lost their locks. `zke sessions` names them, and the cause.
+          runbook_url: docs/runbooks/ZooKeeperSessionsExpiring.md
+
+      # Watches move between members with their clients, so only their sum tells.
+      - record: ensemble:zookeeper_held:count
+        labels: {kind: watches}
+        expr: sum by (namespace, ensemble) (watch_count{ensemble!=""})
+      - record: ensemble:zookeeper_held:count
+        labels: {kind: ephemeral nodes}
+        expr: max by (namespace, ensemble) (ephemerals_count{ensemble!=""})
+
+      # A step, as when an application starts, is no leak: each half of the hour must have added its part.
+      - alert: ZooKeeperClientLeak
+        expr: |-
+          (ensemble:zookeeper_held:count > 1000 > 2 * (ensemble:zookeeper_held:count offset 1h)
+            and ensemble:zookeeper_held:count > 1.2 * (ensemble:zookeeper_held:count offset 30m)
+            and ensemble:zookeeper_held:count offset 30m > 1.2 * (ensemble:zookeeper_held:count offset 1h)
+            and on (namespace, ensemble) max by (namespace, ensemble) (global_sessions{ensemble!=""})
+              <= 1.5 * max by (namespace, ensemble) (global_sessions{ensemble!=""} offset 1h))
+          unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Clients of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} pile up {{ $labels.kind }}
+          description: They keep growing, and the sessions do not. `zke top` names who holds them.
+          runbook_url: docs/runbooks/ZooKeeperClientLeak.md
+
       - alert: ZooKeeperWritesLost
         expr: |-
           (max by (namespace, ensemble, member) (

@@ -211,7 +211,13 @@ impl Rounds {
                     return Ok(None);
                 }
                 Extended::Stuck(_) if chain.follow().await? => {}
-                Extended::Stuck(origin) => return Ok(Some(origin)),
+                Extended::Stuck(origin) => {
+                    // This may be its last head.
+                    if chain.written.is_some() {
+                        chain.write_head(Duration::ZERO).await?;
+                    }
+                    return Ok(Some(origin));
+                }
             }
         }
     }

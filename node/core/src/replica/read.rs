@@ -89,6 +89,7 @@ pub fn needs_watches(request: &Request) -> bool {
         | Request::ReadLog { .. }
         | Request::ShedClients { .. }
         | Request::Top { .. }
+        | Request::ReadSessions { .. }
         | leaders_request!() => false,
     }
 }
@@ -163,6 +164,7 @@ pub fn read(
         | Request::ReadLog { .. }
         | Request::ShedClients { .. }
         | Request::Top { .. }
+        | Request::ReadSessions { .. }
         | leaders_request!() => Err(ErrorCode::UNIMPLEMENTED),
     }
 }

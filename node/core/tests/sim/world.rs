@@ -13,6 +13,7 @@ use node_core::peer::effect::{Input, LinkId};
 use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, PeerConfig, PeerOptions, Standby, Timing};
 use node_core::proto::code::ErrorCode;
+use node_core::proto::identity::SessionKey;
 use node_core::proto::quorum::{ForwardedRequest, Proposal};
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::quorum::config::QuorumConfig;
@@ -284,15 +285,13 @@ impl World {
         self.checkers.is_durable(id, applied);
         let time = (self.now * 1000 + node.life % 1000) as i64;
         let ids = SessionIds::new(id, time, self.secret);
+        let draws_key = self.secret.is_none() && !self.setup.draws_no_key;
         let settings = settings(self.setup.reconfig_enabled);
         let options = PeerOptions {
             standby: node.standby,
             is_site: node.is_site,
             entropy: time * 1000 + id.0 * 2,
-            session_key: match self.secret.is_none() && !self.setup.draws_no_key {
-                true => node_core::proto::identity::SessionKey((time * 1000 + id.0) as u128),
-                false => Default::default(),
-            },
+            session_key: SessionKey((time * 1000 + id.0) as u128 * u128::from(draws_key)),
             ..self.options
         };
         let mut peer = Peer::with_options(config, options, recovered, now);

@@ -9,6 +9,7 @@ mod identity;
 mod long_read;
 mod lookahead;
 mod requests;
+mod sessions;
 mod set_watches;
 mod socket;
 mod superuser;
@@ -281,6 +282,10 @@ impl Task {
         // It may no longer count towards the memory of clients, and the rest can take seconds.
         self.input = BytesMut::new();
         self.set_queued(false);
+        let is_dropped = self.connection.outbox.lock().closing;
+        self.connection
+            .is_dropped
+            .store(is_dropped, Ordering::Relaxed);
         self.connection.discard();
         self.shared.watches.lock().end(self.connection.id);
         ended.notify_one();

@@ -11,7 +11,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Id;
 use node_core::replica::acl;
 
-use super::top;
+use super::{sessions, top};
 use crate::admin::shedding::shed;
 use crate::clients::outbox::Connection;
 use crate::inbox::{Message, Report};
@@ -55,6 +55,10 @@ pub(super) async fn answer(
         }
         Some(Ok(Request::Top { window_ms })) => {
             Ok(Response::Top(top::answer(shared, window_ms).await))
+        }
+        Some(Ok(Request::ReadSessions { cursor, since_ms })) => {
+            let page = sessions::page(shared.clone(), cursor, since_ms).await;
+            page.map(|it| Response::Token(Some(it)))
         }
         Some(_) => Err(ErrorCode::MARSHALLING_ERROR),
     };

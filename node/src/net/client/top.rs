@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use node_core::limits::LISTED_HOLDERS;
-use node_core::proto::client::{Activity, ClientInfo, Holder};
+use node_core::proto::client::{Activity, Holder};
 
 use crate::clients::outbox::Connection;
+use crate::clients::seen::user_of;
 use crate::shared::Shared;
 use crate::threads;
 
@@ -42,14 +43,10 @@ pub(super) async fn answer(shared: &Shared, window_ms: i32) -> Activity {
 }
 
 fn holder((connection, [watches, ephemerals]): (&Arc<Connection>, [usize; 2])) -> Holder {
-    let ids = connection.ids.lock().clone();
-    let logins = ids.iter().filter(|id| id.scheme != "ip");
-    let mut users = logins.map(|id| ClientInfo::from(id).user);
-    let user = users.find(|it| !it.is_empty()).unwrap_or_default();
     Holder {
         session: connection.session(),
         address: connection.peer.to_string(),
-        user: user.chars().take(USER_CHARS).collect(),
+        user: user_of(connection),
         watches: watches as i64,
         ephemerals: ephemerals as i64,
     }
@@ -57,6 +54,3 @@ fn holder((connection, [watches, ephemerals]): (&Arc<Connection>, [usize; 2])) -
 
 /// The connections that are looked up under one lock.
 const CONNECTIONS_AT_ONCE: usize = 1_000;
-
-/// Longer names of users are cut off.
-const USER_CHARS: usize = 64;

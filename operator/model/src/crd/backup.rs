@@ -136,8 +136,8 @@ pub struct RestoreSpec {
     #[schemars(length(max = 64))]
     pub until: Option<String>,
 
-    /// The history of the ensemble's own backup to restore. Needed if a copy has shipped there, too.
-    /// It counts once: it is refused after a later history has taken its place.
+    /// The history of the ensemble's own backup to restore. Needed if a copy has shipped there,
+    /// too. It counts once: it is refused after a later history has taken its place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = 999_999))]
     pub history: Option<u32>,

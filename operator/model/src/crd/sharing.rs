@@ -124,6 +124,9 @@ pub struct ZooKeeperAccessStatus {
     /// The limits in force.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota: Option<Quota>,
+    /// How much of them the subtree takes. It is read about once a minute.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub usage: Option<Quota>,
 }
 
 /// Limits of a subtree, as numbers.

@@ -7,7 +7,6 @@ use zoo::site::{Admission, FORMER_HOME, HomeContact, MemberState, Reception, SIT
 use super::{Answer, Observed, State};
 use crate::crd::sites::{Home, SiteSpec, SiteState, SiteStatus};
 use crate::membership::Role;
-use crate::wanted::valid_spec::ValidSpec;
 
 /// The way to a home, and its memory of the sites.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -95,9 +94,9 @@ impl Observed {
 
     /// The site that has succeeded this ensemble. Only the record counts, because the members that
     /// are stopped for it tell nothing any more.
-    pub(crate) fn heir<'a>(&self, spec: &'a ValidSpec) -> Option<&'a SiteSpec> {
+    pub(crate) fn heir<'a>(&self, sites: &'a [SiteSpec]) -> Option<&'a SiteSpec> {
         let state = |it: &SiteSpec| Some(self.sites.record(&it.name)?.state);
-        let mut trusted = spec.sites.iter().filter(|it| it.may_succeed());
+        let mut trusted = sites.iter().filter(|it| it.may_succeed());
         trusted.find(|it| state(it) == Some(SiteState::Promoted))
     }
 

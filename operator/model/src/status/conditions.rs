@@ -169,7 +169,7 @@ pub(super) fn halt(spec: &ValidSpec, observed: &Observed, plan: &Plan) -> Option
         Some(Reason::Paused(_)) => None,
         Some(Reason::Suspended) => Some(SUSPENDED),
         _ if observed.must_not_lead(spec.follow.as_ref()) => Some(HAS_OWN_HISTORY),
-        _ if observed.heir(spec).is_some() => Some(SITE_PROMOTED),
+        _ if observed.heir(&spec.sites).is_some() => Some(SITE_PROMOTED),
         _ if recovers => Some("Recovering"),
         _ => suspends(spec, observed).then_some("Suspending"),
     }

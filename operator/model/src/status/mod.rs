@@ -17,8 +17,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::ZooKeeperEnsembleStatus;
-use crate::crd::status::{Health, 
-    Finding, MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
+use crate::crd::status::{
+    Finding, Health, MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
     SlowWriteStatus, Summary,
 };
 use crate::crd::tls::TlsStatus;
@@ -344,7 +344,10 @@ pub fn worth_writing(
         status
     };
     let age = |at: &Time| now.as_second().saturating_sub(at.0.as_second());
-    let is_due = old.observed_at.as_ref().is_none_or(|at| age(at) >= PROGRESS_EVERY_S);
+    let is_due = old
+        .observed_at
+        .as_ref()
+        .is_none_or(|at| age(at) >= PROGRESS_EVERY_S);
     // Neither of these ages.
     let is_idle = matches!(new.summary.health, Health::Suspended | Health::Unknown);
     let timeless = |it: &ZooKeeperEnsembleStatus| ZooKeeperEnsembleStatus {

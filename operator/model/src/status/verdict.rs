@@ -124,7 +124,9 @@ mod tests {
     use super::*;
 
     fn verdict(health: &str, states: [&str; 3], age: i64) -> (Health, String) {
-        let members = (1..).zip(states).map(|(id, state)| json!({"id": id, "state": state}));
+        let members = (1..)
+            .zip(states)
+            .map(|(id, state)| json!({"id": id, "state": state}));
         let status = serde_json::from_value(json!({
             "observedAt": "1970-01-01T00:00:00Z",
             "summary": {"health": health, "reason": "NoLeader"},

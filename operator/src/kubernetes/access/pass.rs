@@ -194,6 +194,7 @@ async fn hand_out<M>(
         identity,
         secret_name: Some(secret.name()),
         quota: Some(quota),
+        usage: host.run(tree::usage(&host.session, tenant)).await?,
     })
 }
 
@@ -226,6 +227,7 @@ async fn pass_on(
         identity: Some(tenant.identity(kind)),
         secret_name: Some(secret.name()),
         quota: None,
+        usage: None,
     })
 }
 

@@ -145,6 +145,21 @@ pub(super) async fn admitted(zk: &Client, after: u64) -> Result<Vec<Tenant>, Err
     Ok(all)
 }
 
+/// What the servers have counted for the tenant's subtree.
+pub(super) async fn usage(zk: &Client, tenant: &Tenant) -> Result<Option<Quota>, Error> {
+    let node = format!("{}/zookeeper_stats", quota_node(&tenant.path()));
+    Ok(read(zk, &node).await?.map(|text| {
+        let number = |key| {
+            text.split(',')
+                .find_map(|it| it.strip_prefix(key)?.parse().ok())
+        };
+        Quota {
+            nodes: number("count="),
+            bytes: number("bytes="),
+        }
+    }))
+}
+
 /// Locks a tenant out, and keeps its subtree closed. False if it has no grant.
 pub(super) async fn withdraw(zk: &Client, tenant: &Tenant) -> Result<bool, Error> {
     Ok(if_there(zk.set(&grant_node(tenant), tenant.path(), None).await)?.is_some())

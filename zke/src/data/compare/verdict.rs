@@ -37,7 +37,9 @@ pub(super) fn judge(readings: &[Pair]) -> Verdict<'_> {
         a == b && differences(old, new, false).contains(&"ACL")
     });
     match change(middle) {
-        Some(change) if holds_still(0) || holds_still(1) || has_other_acl => Verdict::Different(change),
+        Some(change) if holds_still(0) || holds_still(1) || has_other_acl => {
+            Verdict::Different(change)
+        }
         Some(_) | None => Verdict::Open,
     }
 }
@@ -130,7 +132,10 @@ mod tests {
             acl: Some(Vec::new().into()),
             ..node(1, it)
         };
-        assert!(differs(&thrice(&|it| [Some(node(1, it)), Some(closed(it))])));
+        assert!(differs(&thrice(&|it| [
+            Some(node(1, it)),
+            Some(closed(it))
+        ])));
         let flipped = || Entry {
             data: Some("3".into()),
             ..node(1, 2)

@@ -116,7 +116,9 @@ fn node(object: Object) -> Result<Node> {
         Some(_) => Ok(vec![acl::entry(text)?]),
         None => acl::parse(text),
     };
-    let lists = object.acl.map(|all| all.iter().map(entries).collect::<Result<Vec<_>>>());
+    let lists = object
+        .acl
+        .map(|all| all.iter().map(entries).collect::<Result<Vec<_>>>());
     let acl = lists
         .transpose()?
         .map(|lists| AclList::from(lists.concat()));

@@ -17,11 +17,15 @@ pub(in crate::data) async fn most_detail(cx: &mut Context, view: &View) -> Resul
         return Ok(Detail::Kind);
     }
     let session = cx.servers().await?.session().await?;
-    let answer = session.request(Request::GetStoredStat { path: "/".into() }).await;
+    let answer = session
+        .request(Request::GetStoredStat { path: "/".into() })
+        .await;
     context::close(session).await;
     match answer {
         Err(error) if error.code() == Some(ErrorCode::UNIMPLEMENTED) => {
-            output::warn("this server does not tell containers and TTL nodes, so they count as persistent. Read its data directory to keep them");
+            output::warn(
+                "this server does not tell containers and TTL nodes, so they count as persistent. Read its data directory to keep them",
+            );
             Ok(Detail::Acl)
         }
         Err(error) if error.code().is_none() => Err(error.into()),

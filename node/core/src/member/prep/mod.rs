@@ -239,11 +239,8 @@ impl Prep {
         sessions: &mut SessionTracker,
         reconfig: &ReconfigView<'_>,
     ) -> Txn {
-        if let Some(why) = refusal(request, owner, sessions) {
+        if let Some(why) = refusal(request, owner, sessions, self.holds_writes) {
             return error(why);
-        }
-        if self.holds_writes && owner.is_some() && changes_znodes(request.op) {
-            return error(ErrorCode::NOT_READ_ONLY);
         }
         let Some(decoded) = self.decode(request) else {
             return error(ErrorCode::MARSHALLING_ERROR);
@@ -350,6 +347,7 @@ fn refusal(
     request: &WriteRequest,
     owner: Option<Owner>,
     sessions: &mut SessionTracker,
+    holds_writes: bool,
 ) -> Option<ErrorCode> {
     let owner = owner?;
     match request.op {
@@ -358,18 +356,13 @@ fn refusal(
         OpCode::DeleteContainer => return Some(ErrorCode::UNIMPLEMENTED),
         _ => {}
     }
+    let changes_znodes = !matches!(request.op, OpCode::CloseSession | OpCode::Reconfig);
     match sessions.check(request.session, owner) {
+        SessionCheck::Alive if holds_writes && changes_znodes => Some(ErrorCode::NOT_READ_ONLY),
         SessionCheck::Alive => None,
         SessionCheck::Expired => Some(ErrorCode::SESSION_EXPIRED),
         SessionCheck::Moved => Some(ErrorCode::SESSION_MOVED),
     }
-}
-
-fn changes_znodes(op: OpCode) -> bool {
-    !matches!(
-        op,
-        OpCode::CreateSession | OpCode::CloseSession | OpCode::Reconfig
-    )
 }
 
 /// The transaction of a request that failed.
@@ -454,6 +447,7 @@ impl Check<'_> {
             | Request::ReadLog { .. }
             | Request::ShedClients { .. }
             | Request::Top { .. }
+            | Request::ReadSessions { .. }
             | Request::WhoAmI
             | Request::Ping => Err(ErrorCode::UNIMPLEMENTED),
         }

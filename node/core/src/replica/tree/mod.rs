@@ -28,7 +28,7 @@ pub use digest::DIGEST_VERSION;
 pub use dispute::Dispute;
 pub use floors::{Floor, Floors};
 pub use image::{Batch, Decoded, ImageError, ImageReader, Progress, Restored, Skimmer};
-pub use owner::{CONTAINER_OWNER, Owner, TTL_MS_MAX};
+pub use owner::{CONTAINER_OWNER, Owner, TTL_MS_MAX, is_ttl};
 pub use quota::{Quota, StatsTrack};
 pub use restoration::{Restoration, Task};
 pub use snapshot::SnapshotId;
@@ -319,6 +319,11 @@ impl DataTree {
     #[must_use]
     pub fn ephemeral_count(&self) -> usize {
         self.ephemerals.len()
+    }
+
+    /// The paths of a session's ephemeral nodes in no order, each made only when it is taken.
+    pub fn some_ephemerals(&self, session: SessionId) -> impl Iterator<Item = String> {
+        self.ephemerals_of(session).map(|id| self.path_of(id))
     }
 
     /// The sessions that own ephemeral nodes.

@@ -254,6 +254,9 @@ operations! {
         /// List some children of a node that may have too many for one reply. Apache's servers do
         /// not know this.
         GetSomeChildren = 9008: Read, Alone, { path: String } -> Names(Names);
+        /// Get a page of the journal of sessions, from the cursor 0 on. The reply has the next
+        /// cursor, which is 0 at the end, and then lines of text.
+        ReadSessions = 9009: Read, Superuser, { cursor: i64, since_ms: i64 } -> Token(Option<Bytes>);
     }
     others {
         /// A failed transaction (only in the log).
@@ -326,6 +329,7 @@ impl Request {
             | Self::ReadLog { .. }
             | Self::ShedClients { .. }
             | Self::Top { .. }
+            | Self::ReadSessions { .. }
             // These look at no node. A `sync` only repeats its path.
             | Self::Sync { .. }
             | Self::CreateSession { .. }

@@ -35,7 +35,7 @@ pub(super) fn keep_from_leading(spec: &ValidSpec, _: &Rollout<'_>, observed: &Ob
             Verdict::Pass | Verdict::Wait(_) => wait,
         };
     }
-    if let Some(heir) = observed.heir(spec) {
+    if let Some(heir) = observed.heir(&spec.sites) {
         return match suspension::stop(observed, |_, _| true) {
             Verdict::Do(stop) => Verdict::Do(stop),
             Verdict::Pass | Verdict::Wait(_) => {

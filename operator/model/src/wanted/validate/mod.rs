@@ -39,7 +39,7 @@ use crate::wanted::valid_spec::{NAME_MAX, RoleSpec, Share, ValidSpec};
 pub use backup::backup_on_kubernetes;
 pub use config::keys_yaml;
 pub(super) use config::refused_line;
-pub use documents::{read_manifest, decode, password_of};
+pub use documents::{decode, password_of, read_manifest};
 pub use reach::beyond_the_pod;
 pub use storage::bytes;
 

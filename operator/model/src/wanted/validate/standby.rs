@@ -86,8 +86,8 @@ fn check_other_fields(
         ),
         (
             "backup",
-            spec.backup.is_some() && !has_voters,
-            "it would wait for a promotion, which needs allowPromotion",
+            spec.backup.is_some() && !(is_site && has_voters),
+            "back up the source. Only a site with allowPromotion takes it beforehand",
         ),
         (
             "restore",

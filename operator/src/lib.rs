@@ -16,7 +16,6 @@ pub mod kubernetes;
 pub mod check;
 pub mod permissions;
 
-use std::io::Read as _;
 use std::path::Path;
 
 use wanted::valid_spec::ValidSpec;

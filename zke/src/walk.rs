@@ -19,6 +19,8 @@ pub(crate) struct Walk {
     max_depth: usize,
     /// All that is known and not yet visited, in order.
     ahead: VecDeque<Slot>,
+    /// The number of nodes to read next, by the sizes of the last ones.
+    batch: usize,
     visited: usize,
     hidden: usize,
     progress: Progress,
@@ -63,6 +65,7 @@ impl Walk {
             detail,
             max_depth,
             ahead: VecDeque::new(),
+            batch: FIRST_BATCH,
             visited: 0,
             hidden: 0,
             progress,
@@ -113,8 +116,8 @@ impl Walk {
         self.progress
             .set(format!("reading {}: {} nodes", self.top, self.visited));
         let (mut passed, mut wanted) = (Vec::new(), Vec::new());
-        while wanted.len() < BATCH
-            && passed.len() < 4 * BATCH
+        while wanted.len() < self.batch
+            && passed.len() < 4 * self.batch
             && let Some(slot) = self.ahead.pop_front()
         {
             let Slot::Named(depth, parent, mut names) = slot else {
@@ -130,6 +133,9 @@ impl Walk {
             }
         }
         let mut entries = self.view.read(wanted, self.detail).await?;
+        let bytes: usize = entries.iter().flatten().map(|it| it.bytes().len()).sum();
+        let fitting = READ_BYTES * entries.len() / bytes.max(1);
+        self.batch = fitting.clamp(FIRST_BATCH, MOST_READS).min(8 * self.batch);
         for slot in passed.into_iter().rev() {
             match slot {
                 Slot::Asked(position) => self.prepend(position, entries.pop().flatten()),
@@ -155,7 +161,12 @@ pub(crate) fn order(a: &str, b: &str) -> Ordering {
     a.split('/').cmp(b.split('/'))
 }
 
-/// The number of nodes that are read or written at a time.
+/// A walk reads about this much data in two round trips.
+const READ_BYTES: usize = 8 << 20;
+const FIRST_BATCH: usize = 64;
+const MOST_READS: usize = 16_000;
+
+/// The number of nodes that are compared or written at a time.
 pub(crate) const BATCH: usize = 1000;
 
 /// The number of hidden nodes that are reported by name.

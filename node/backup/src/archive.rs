@@ -42,6 +42,11 @@ pub(crate) trait Archive {
         self.records(from)
     }
 
+    /// True if the log can be read from this transaction on, and not only from a snapshot.
+    fn can_begin_at(&self, _zxid: Zxid) -> Result<bool> {
+        Ok(false)
+    }
+
     /// A time that no transaction up to a snapshot is later than.
     fn time_of(&self, snapshot: Zxid) -> Result<Option<Timestamp>>;
 }

@@ -1,7 +1,8 @@
 //! A running server as a source, by the requests `ReadSnapshot` and `ReadLog`.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -54,7 +55,11 @@ impl Member {
 
     /// A part of the log, and its records.
     pub(crate) async fn log(&self, from: Zxid) -> Result<(LogPart, Vec<Record>)> {
-        let mut part = match self.ask(Request::ReadLog { from }).await? {
+        Self::checked(from, self.ask(Request::ReadLog { from }).await?)
+    }
+
+    fn checked(from: Zxid, answer: Answer) -> Result<(LogPart, Vec<Record>)> {
+        let mut part = match answer {
             Ok(Response::Log(part)) => part,
             other => return Err(refused(other)),
         };
@@ -102,23 +107,25 @@ impl Member {
 
     async fn snapshot(&self, not_after: Zxid) -> Result<Option<(Zxid, File)>> {
         let part_at = move |offset| Request::ReadSnapshot { not_after, offset };
-        let first = match self.ask(part_at(0)).await? {
+        let mut window = Window::new(self.clone());
+        let first = match window.next(|| part_at(0)).await? {
             Ok(Response::Snapshot(part)) => part,
             Err(ErrorCode::NO_NODE) => return Ok(None),
             other => return Err(refused(other)),
         };
-        let next = |offset, part: &SnapshotPart| {
-            (!part.is_last).then_some(offset + part.bytes.len() as i64)
-        };
-        let start = (self.clone(), next(0, &first));
-        let rest = stream::try_unfold(start, move |(member, offset)| async move {
-            let Some(offset) = offset else {
+        // All parts but the last have one size.
+        let size = first.bytes.len() as i64;
+        let start = (window, 0, first.is_last);
+        let rest = stream::try_unfold(start, move |(mut window, mut asked, is_over)| async move {
+            if is_over {
                 return Ok(None);
+            }
+            let next = || {
+                asked += size;
+                part_at(asked)
             };
-            match member.ask(part_at(offset)).await? {
-                Ok(Response::Snapshot(part)) => {
-                    Ok(Some((part.bytes.clone(), (member, next(offset, &part)))))
-                }
+            match window.next(next).await? {
+                Ok(Response::Snapshot(it)) => Ok(Some((it.bytes, (window, asked, it.is_last)))),
                 other => Err(refused(other)),
             }
         });
@@ -137,11 +144,58 @@ impl Member {
         );
     }
 
-    async fn ask(&self, request: Request) -> Result<Answer> {
-        let answer = tokio::time::timeout(TIME_LIMIT, (self.request)(request)).await;
-        answer.map_err(|_| {
-            Error::ensemble(format!("the server has not answered for {TIME_LIMIT:?}"))
-        })?
+    /// Sends the request at once.
+    fn ask(&self, request: Request) -> BoxFuture<'static, Result<Answer>> {
+        let answer = (self.request)(request);
+        let late = |_| Error::ensemble(format!("the server has not answered for {TIME_LIMIT:?}"));
+        async move { tokio::time::timeout(TIME_LIMIT, answer).await.map_err(late)? }.boxed()
+    }
+}
+
+/// Requests for parts that are in flight together, so that the distance does not limit a transfer.
+struct Window {
+    member: Member,
+    asked: VecDeque<BoxFuture<'static, Result<Answer>>>,
+    /// On a slow link, the session's pings would wait behind the parts.
+    is_fast: bool,
+}
+
+impl Window {
+    fn new(member: Member) -> Self {
+        Self {
+            member,
+            asked: VecDeque::new(),
+            is_fast: false,
+        }
+    }
+
+    /// Fills the window with the next requests, and returns the oldest answer.
+    async fn next(&mut self, mut request: impl FnMut() -> Request) -> Result<Answer> {
+        while self.asked.len() < if self.is_fast { PARTS_IN_FLIGHT } else { 1 } {
+            self.asked.push_back(self.member.ask(request()));
+        }
+        let began = Instant::now();
+        let answer = self.asked.pop_front().expect("it was filled").await;
+        self.is_fast = began.elapsed() < FAST_PART;
+        answer
+    }
+
+    /// The part of the log from `from` on, if the last one ended there. A server of 0.6.0 does not
+    /// go on by itself, and neither does one that another reader has used meanwhile.
+    async fn log(&mut self, from: Zxid) -> Result<(LogPart, Vec<Record>)> {
+        if self.is_fast {
+            let go_on = || Request::ReadLog { from: LogPart::NEXT };
+            let part = Member::checked(from, self.next(go_on).await?).ok();
+            let begins_there = |it: &(_, Vec<Record>)| it.1.first().is_some_and(|it| it.zxid == from);
+            if let Some(part) = part.filter(begins_there) {
+                return Ok(part);
+            }
+            self.asked.clear();
+            self.is_fast = false;
+            return self.member.log(from).await;
+        }
+        self.asked.clear();
+        Member::checked(from, self.next(|| Request::ReadLog { from }).await?)
     }
 }
 
@@ -192,25 +246,30 @@ impl Archive for Live {
     fn records(&self, from: Zxid) -> Result<Records<'_>> {
         let newest = self.newest;
         let parts = stream::try_unfold(
-            (self.member.clone(), None),
-            move |(member, last): (Member, Option<Zxid>)| async move {
+            (Window::new(self.member.clone()), None),
+            move |(mut window, last): (Window, Option<Zxid>)| async move {
                 if last >= Some(newest) {
                     return Ok(None);
                 }
                 let from = last.unwrap_or(from);
-                let (part, mut records) = member.log(from).await?;
+                let (part, mut records) = window.log(from).await?;
                 if part.start != LogStart::Found || part.newest < newest {
                     return Err(purged(from));
                 }
                 let end = records.last().map_or(from, |record| record.zxid);
                 records.retain(|record| Some(record.zxid) > last && record.zxid <= newest);
-                Ok(Some((records, (member, Some(end)))))
+                Ok(Some((records, (window, Some(end)))))
             },
         );
         Ok(Box::new(prefetch(parts, 2).flat_map(|part| match part {
             Ok(records) => records.into_iter().map(Ok).collect(),
             Err(error) => vec![Err(error)],
         })))
+    }
+
+    fn can_begin_at(&self, zxid: Zxid) -> Result<bool> {
+        let member = self.member.clone();
+        Ok(wait(async move { member.log(zxid).await })?.0.start == LogStart::Found)
     }
 
     fn time_of(&self, snapshot: Zxid) -> Result<Option<Timestamp>> {
@@ -252,3 +311,6 @@ const SNAPSHOT: &str = "from the ensemble";
 
 /// The time for one answer.
 const TIME_LIMIT: Duration = Duration::from_secs(20);
+/// 8 MiB, which take at most four seconds on a link that counts as fast.
+const PARTS_IN_FLIGHT: usize = 16;
+const FAST_PART: Duration = Duration::from_millis(250);

@@ -354,7 +354,11 @@ impl Part {
         mut take: impl FnMut(TxnEntry, usize) -> Result<()>,
     ) -> Result<()> {
         let archive = self.open()?;
-        let from = archive::base(&*archive, after, after.limit())?.unwrap_or(archive.oldest());
+        let limit = after.limit();
+        let from = match limit > archive.oldest() && archive.can_begin_at(limit)? {
+            true => limit,
+            false => archive::base(&*archive, after, limit)?.unwrap_or(archive.oldest()),
+        };
         let mut has_begun = false;
         for record in archive.log(from)? {
             let record = record?;

@@ -9,6 +9,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use node_core::jute::Reader;
+use node_core::proto::txn::TxnHeader;
 use node_core::limits::{SHIPPED_BYTES, SHIPPING_TIME_LIMIT, SHIPPING_WAIT};
 use node_core::proto::client::{LogPart, SnapshotPart};
 use node_core::proto::code::ErrorCode;
@@ -28,6 +30,8 @@ use crate::storage::snapshot::{Sealer, SnapshotTrailer};
 #[derive(Default)]
 pub(super) struct Position {
     bookmark: Bookmark,
+    /// The end of the last part of the log.
+    sent: Option<Zxid>,
     /// The offset of the next part, and the parts from there on.
     snapshot: Option<(i64, Parts)>,
 }
@@ -40,6 +44,8 @@ impl Position {
         shared: &Arc<Shared>,
         from: Zxid,
     ) -> Result<LogPart, ErrorCode> {
+        let sent = self.sent.take().filter(|_| from == LogPart::NEXT);
+        let from = sent.unwrap_or(from);
         let place = take_place(&shared.turns.readers.log).await?;
         let newest = newest(shared).await?;
         let (shared, mut bookmark) = (shared.clone(), std::mem::take(&mut self.bookmark));
@@ -50,6 +56,9 @@ impl Position {
         })
         .await?;
         self.bookmark = bookmark;
+        let last = part.records.last().cloned();
+        let header = last.and_then(|it| Reader::new(it).read::<TxnHeader>().ok());
+        self.sent = header.map(|it| it.zxid);
         Ok(part)
     }
 

@@ -1,5 +1,6 @@
 //! The steps that commands with many writes share: input, preview and pipeline.
 
+use std::collections::VecDeque;
 use std::io::{self, Read};
 use std::path::Path;
 
@@ -70,22 +71,34 @@ pub(super) async fn send(
 ) -> Result<()> {
     let (all, progress) = (writes.len(), Progress::start("writing"));
     let (mut done, mut failure, mut largest) = (0, None, (0, String::new()));
-    while done < all && failure.is_none() {
-        let batch = writes.by_ref().take(BATCH);
-        let replies = Vec::from_iter(batch.map(|write| (data_of(&write), client.request(write))));
-        for (data, reply) in replies {
-            match reply.await {
-                Err(error) if harmless.is_none() || error.code() != harmless => {
-                    // One large write takes the replies of its neighbours with it.
-                    if error.may_have_been_carried_out() {
-                        largest = largest.max(data);
-                    }
-                    failure = failure.or(Some(error))
-                }
-                _ => done += 1,
-            }
+    let (mut replies, mut bytes) = (VecDeque::new(), 0);
+    loop {
+        while failure.is_none()
+            && replies.len() < BATCH
+            && bytes < WINDOW_BYTES
+            && let Some(write) = writes.next()
+        {
+            let data = data_of(&write);
+            bytes += data.0;
+            replies.push_back((data, client.request(write)));
         }
-        progress.set(format!("writing: {done} of {all}"));
+        let Some((data, reply)) = replies.pop_front() else {
+            break;
+        };
+        bytes -= data.0;
+        match reply.await {
+            Err(error) if harmless.is_none() || error.code() != harmless => {
+                // One large write takes the replies of its neighbours with it.
+                if error.may_have_been_carried_out() {
+                    largest = largest.max(data);
+                }
+                failure = failure.or(Some(error))
+            }
+            _ => done += 1,
+        }
+        if done % BATCH == 0 {
+            progress.set(format!("writing: {done} of {all}"));
+        }
     }
     let failure = failure.map(|error| explain(error, &largest.1, largest.0));
     failure.map_or(Ok(()), Err).with_context(|| {
@@ -125,4 +138,6 @@ fn data_of(write: &Request) -> (usize, String) {
 
 /// Hardly any server has a lower limit.
 const SUSPECT_BYTES: usize = 4000;
+/// The data of the writes in flight.
+const WINDOW_BYTES: usize = 8 << 20;
 const SAMPLE: usize = 10;

@@ -64,7 +64,12 @@ struct Counts {
 
 pub(super) fn parse(bytes: &[u8], with_acls: bool) -> Result<Vec<Node>> {
     let text = text::decode(bytes)?;
-    let text: String = text.split_inclusive('\n').map(without_comment).collect();
+    // An export has no comments, and a copy of it would double the memory.
+    let lines = text.split_inclusive('\n');
+    let text = match lines.clone().all(|line| without_comment(line) == line) {
+        true => text,
+        false => lines.map(without_comment).collect::<String>().into(),
+    };
     let objects: serde_json::Result<Vec<Object>> = if text.trim_start().starts_with('[') {
         serde_json::from_str(&text)
     } else {

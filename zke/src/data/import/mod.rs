@@ -37,7 +37,8 @@ pub(crate) struct Import {
 impl Import {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let bytes = read_file(&self.file)?;
-        let nodes = self.writing.parse(&bytes);
+        let nodes = file::parse(&bytes, !self.writing.no_acl).and_then(sorted);
+        drop(bytes);
         let nodes = nodes.with_context(|| format!("cannot import {}", self.file.display()))?;
         let in_file = nodes.iter().filter(|it| is_within(&it.path, path::GRANTS));
         grants::warn(in_file.filter_map(|it| subtree_of_grant(it.data.as_ref()?.as_ref()?)));
@@ -65,12 +66,16 @@ impl Cp {
         grants::warn_of_lost(&view, &top, Some(&copy)).await?;
         let detail = kinds::most_detail(cx, &view).await?;
         let mut walk = Walk::start(view, &top, detail, None).await?;
-        let (from, into, mut export) = (Root::new(&top), Root::new(&copy), Vec::new());
+        let (from, into, mut nodes) = (Root::new(&top), Root::new(&copy), Ok(Vec::new()));
         while let Some((_, mut entry)) = walk.next().await? {
             entry.path = into.enter(from.leave(&entry.path).expect("it is within the top"));
-            serde_json::to_writer(&mut export, &Record(&entry, Detail::Acl))?;
+            let line = serde_json::to_vec(&Record(&entry, Detail::Acl))?;
+            nodes = nodes.and_then(|mut all| {
+                all.extend(file::parse(&line, !self.writing.no_acl)?);
+                Ok(all)
+            });
         }
-        let nodes = walk.finish().and_then(|()| self.writing.parse(&export));
+        let nodes = walk.finish().and(nodes).and_then(sorted);
         // The copy goes into the present.
         cx.point = None;
         self.writing
@@ -94,10 +99,6 @@ struct Writing {
 }
 
 impl Writing {
-    fn parse(&self, bytes: &[u8]) -> Result<Vec<Node>> {
-        sorted(file::parse(bytes, !self.no_acl)?)
-    }
-
     async fn run(&self, cx: &mut Context, mut nodes: Vec<Node>) -> Result<()> {
         let (client, all) = (cx.client().await?, nodes.len());
         nodes.retain(|node| {

@@ -67,6 +67,11 @@ record! {
     }
 }
 
+impl LogPart {
+    /// In place of `from`: the end of the connection's last part. So a reader can ask ahead.
+    pub const NEXT: Zxid = Zxid(-1);
+}
+
 /// The place of a zxid in a server's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogStart {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 use node_core::peer::history_state::HistoryState;
-use node_core::replica::Replica;
-use node_core::replica::tree::{TreeOptions, is_ttl};
+use node_core::replica::tree::TreeOptions;
 
 use crate::config::image;
 use crate::storage::StorageError;
@@ -53,7 +52,7 @@ pub fn check(
         say(&format!("  - {row}"))
     })?;
     if !path.is_dir() {
-        refuse_unknown_kinds(&opened.replica)?;
+        disk::refuse_unknown_kinds(&opened.replica)?;
     }
     let (last, nodes) = (
         opened.replica.last_zxid(),
@@ -75,17 +74,6 @@ pub fn check(
         ),
     });
     Ok(opened.history_state)
-}
-
-/// Fails if the tree has nodes with a TTL, and the configuration does not know them. They would
-/// pass for ephemeral ones, and never expire.
-pub(crate) fn refuse_unknown_kinds(replica: &Replica) -> anyhow::Result<()> {
-    let mut owners = replica.tree().ephemeral_owners();
-    ensure!(
-        !owners.any(|it| is_ttl(it) && !replica.sessions().contains_key(&it)),
-        "the data has nodes with a TTL. Set extendedTypesEnabled=true in zoo.cfg: Apache's server may have had it as an option of Java"
-    );
-    Ok(())
 }
 
 /// The data directory that `path` is, or whose `version-2` it is.

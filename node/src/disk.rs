@@ -10,7 +10,9 @@ use std::time::Instant;
 use node_core::peer::effect::{Input, LogCommand};
 use node_core::proto::identity::Identity;
 use node_core::proto::quorum::Proposal;
+use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
+use node_core::replica::tree::is_ttl;
 use node_core::server::DiskReport;
 use node_core::zxid::{Epoch, Zxid};
 
@@ -51,6 +53,17 @@ pub struct Files {
     pub epochs: EpochFiles,
     /// Record of what is on stable storage.
     pub marks: Marks,
+}
+
+/// Fails if the tree has nodes with a TTL, and the configuration does not know them. They would
+/// pass for ephemeral ones, and never expire.
+pub(crate) fn refuse_unknown_kinds(replica: &Replica) -> anyhow::Result<()> {
+    let mut owners = replica.tree().ephemeral_owners();
+    anyhow::ensure!(
+        !owners.any(|it| is_ttl(it) && !replica.sessions().contains_key(&it)),
+        "the data has nodes with a TTL. Set extendedTypesEnabled=true in zoo.cfg: Apache's server may have had it as an option of Java"
+    );
+    Ok(())
 }
 
 /// Options for opening the files of a server with this configuration.

@@ -418,7 +418,7 @@ impl Start {
         options.recent_bytes = budget.of(Share::History);
         options.tree.memory = budget.total;
         let opened = store::open(files, &options)?;
-        crate::check::refuse_unknown_kinds(&opened.replica)?;
+        disk::refuse_unknown_kinds(&opened.replica)?;
         let peer = Recovered {
             accepted_epoch: opened.epochs.epochs().accepted,
             current_epoch: opened.epochs.epochs().current,

@@ -252,7 +252,7 @@ fn without_other_members_nobody_is_spared() {
 }
 
 #[test]
-fn figures_that_only_waver_are_never_worth_a_write() {
+fn figures_that_only_waver_do_not_change_the_status() {
     let spec = valid("");
     let (desired, at) = (desired(&spec), |s| {
         Timestamp::UNIX_EPOCH + SignedDuration::from_secs(s)
@@ -278,7 +278,8 @@ fn figures_that_only_waver_are_never_worth_a_write() {
         compute(&spec, &desired, &world, &plan, previous, None, at(seconds))
     };
     let old = status(&ZooKeeperEnsembleStatus::default(), 1000, 0);
-    for (reads, seconds, is_worth) in [(1090, 900, false), (2000, 29, false), (2000, 30, true)] {
+    assert_eq!(status(&old, 1090, 900).members, old.members);
+    for (reads, seconds, is_worth) in [(2000, 29, false), (2000, 30, true)] {
         let new = status(&old, reads, seconds);
         assert_eq!(worth_writing(&old, &new, at(seconds)), is_worth);
     }

@@ -246,9 +246,10 @@ fn progress_alone_is_not_worth_a_write_each_time() {
     assert!(!worth_writing(&old, &soon, after(29)));
     let later = status_of(&spec, &world, &old, None, after(30));
     assert!(worth_writing(&old, &later, after(30)));
-    // If nothing has changed it is never written.
-    let same = status_of(&spec, &world, &later, None, after(900));
-    assert!(!worth_writing(&later, &same, after(900)));
+    // Even if nothing has changed, its time shows that an operator keeps it.
+    let same = status_of(&spec, &world, &later, None, after(60));
+    assert!(!worth_writing(&later, &same, after(59)));
+    assert!(worth_writing(&later, &same, after(60)));
     bad_image(&mut world);
     let bad = status_of(&spec, &world, &old, None, after(1));
     assert!(worth_writing(&old, &bad, after(1)));

@@ -1,7 +1,6 @@
 //! The source that the flags name. It is opened when a command first needs it, and the shell keeps
 //! it from line to line.
 
-use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
@@ -224,17 +223,6 @@ impl Context {
         }
     }
 
-    /// The address of each session's client since a time, if the superuser asks running servers.
-    pub(crate) async fn clients(&mut self, since_ms: i64) -> Result<HashMap<u64, String>> {
-        if !self.login.is_super || !self.is_live().await? {
-            return Ok(HashMap::new());
-        }
-        let journals = crate::sessions::Journals::fetch(self, since_ms).await;
-        let journals =
-            journals.inspect_err(|it| output::warn(format!("no client is named: {it:#}")));
-        Ok(journals.map(|it| it.addresses()).unwrap_or_default())
-    }
-
     pub(crate) fn refuse_chroot(&self) -> Result<()> {
         ensure!(
             self.root == Root::default(),
@@ -249,7 +237,7 @@ impl Context {
         }
     }
 
-    async fn is_live(&mut self) -> Result<bool> {
+    pub(crate) async fn is_live(&mut self) -> Result<bool> {
         Ok(matches!(self.open().await?, Opened::Servers(_)))
     }
 

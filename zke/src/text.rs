@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use encoding_rs::{Encoding, UTF_8};
 
 pub(crate) fn read(file: &Path) -> Result<String> {
-    let bytes = std::fs::read(file).map_err(Into::into);
+    let bytes = std::fs::read(file).map_err(anyhow::Error::from);
     bytes
         .and_then(|bytes| Ok(decode(&bytes)?.into_owned()))
         .with_context(|| format!("cannot read {}", file.display()))

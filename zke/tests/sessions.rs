@@ -77,7 +77,7 @@ fn each_end_has_its_true_cause_and_its_client_also_after_a_restart() {
 #[test]
 fn history_names_who_has_deleted_a_node_and_a_name_stays_text() {
     let stage = Stage::new();
-    stage.ok("zke create /a; zke --digest $'ev\\e[2Jil\\nx' rm /a");
+    stage.ok("zke create /a; zke --digest $'ev\\e[2Jil\\nx' rm /a --yes");
     assert!(stage.ok("zke --super history /a").contains("127.0.0.1:"));
     let listed = stage.ok("zke --super sessions --since '1h ago'");
     assert!(

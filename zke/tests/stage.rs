@@ -193,6 +193,7 @@ fn mask(word: &str) -> &str {
         "0000-00-00" => "YYYY-MM-DD",
         "00:00:00" => "hh:mm:ss",
         _ if word.starts_with("127.0.0.1:") => "ADDRESS",
+        _ if word.starts_with("(127.0.0.1:") => "(ADDRESS)",
         _ if word.starts_with("0x") && word.len() > 15 && !word.contains('.') => "SESSION",
         _ => word,
     }

@@ -148,7 +148,12 @@ impl Member {
     fn ask(&self, request: Request) -> BoxFuture<'static, Result<Answer>> {
         let answer = (self.request)(request);
         let late = |_| Error::ensemble(format!("the server has not answered for {TIME_LIMIT:?}"));
-        async move { tokio::time::timeout(TIME_LIMIT, answer).await.map_err(late)? }.boxed()
+        async move {
+            tokio::time::timeout(TIME_LIMIT, answer)
+                .await
+                .map_err(late)?
+        }
+        .boxed()
     }
 }
 
@@ -184,9 +189,12 @@ impl Window {
     /// go on by itself, and neither does one that another reader has used meanwhile.
     async fn log(&mut self, from: Zxid) -> Result<(LogPart, Vec<Record>)> {
         if self.is_fast {
-            let go_on = || Request::ReadLog { from: LogPart::NEXT };
+            let go_on = || Request::ReadLog {
+                from: LogPart::NEXT,
+            };
             let part = Member::checked(from, self.next(go_on).await?).ok();
-            let begins_there = |it: &(_, Vec<Record>)| it.1.first().is_some_and(|it| it.zxid == from);
+            let begins_there =
+                |it: &(_, Vec<Record>)| it.1.first().is_some_and(|it| it.zxid == from);
             if let Some(part) = part.filter(begins_there) {
                 return Ok(part);
             }

@@ -282,6 +282,10 @@ impl Source {
             && let open = wait(async move { source.open_histories().await })?
             && open.len() > 1
         {
+            // A damaged one may have ended the others.
+            for number in &open {
+                beginning(&Folder::new(bucket, *number))?;
+            }
             let place = bucket.url().to_owned();
             return Err(Error::Undecided { place, open });
         }

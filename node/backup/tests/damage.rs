@@ -90,7 +90,7 @@ async fn each_object_is_removed_or_damaged_in_turn() {
             let stranger = invaded.shipper(&Model::empty());
             stranger.ship(model.now()).await.unwrap();
             let latest = read(&invaded.source(), Point::Latest).await;
-            assert!(matches!(latest, Err(Error::Undecided { .. })), "{name}");
+            assert!(latest.is_err(), "{name}");
             let healed = store.shipper(&model).back_up(model.now()).await;
             assert!(healed.err().is_none_or(|error| error.is_damage()), "{name}");
             assert_eq!(

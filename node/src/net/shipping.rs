@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use node_core::jute::Reader;
-use node_core::proto::txn::TxnHeader;
 use node_core::limits::{SHIPPED_BYTES, SHIPPING_TIME_LIMIT, SHIPPING_WAIT};
 use node_core::proto::client::{LogPart, SnapshotPart};
 use node_core::proto::code::ErrorCode;
+use node_core::proto::txn::TxnHeader;
 use node_core::zxid::Zxid;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::spawn_blocking;

@@ -174,9 +174,11 @@ impl Sim {
         self.steps(RESTING_PASSES).await?;
         let world = self.world.lock();
         let changed = world.store.last_change(&ensemble_key());
-        // The time up to which a backup or a site is complete goes on, and is written every 30
-        // seconds.
-        let is_progress = changed.iter().any(|it| it.contains(".completeUntil"));
+        // The status shows every 30 seconds that it is kept, and how far a backup or a site is
+        // complete.
+        let is_time = |it: &String| it.contains(".observedAt") || it.contains(".resourceVersion");
+        let is_progress =
+            changed.iter().all(is_time) || changed.iter().any(|it| it.contains(".completeUntil"));
         if world.writes <= before + u64::from(is_progress) {
             return Ok(());
         }

@@ -53,6 +53,9 @@ async fn the_secret_is_enough_to_connect_and_the_next_pass_writes_nothing() {
         "count=-1,bytes=-1=;byteHardLimit=1024;countHardLimit=50"
     );
 
+    scene.pass().await;
+    let usage = &scene.api.object(ACCESS)["status"]["usage"];
+    assert_eq!(usage["nodes"], 2, "{usage}");
     scene.api.take_requests();
     scene.pass().await;
     let requests = scene.api.take_requests();

@@ -40,7 +40,7 @@ impl History {
             Some(Point::Time(time)) => time.as_millisecond(),
             _ => 0,
         };
-        let clients = &cx.clients(since_ms).await?;
+        let clients = &crate::sessions::clients(cx, since_ms).await?;
         let progress = Progress::start("opening the log");
         let mut log = source.transactions(
             self.since.unwrap_or(Point::Zxid(Zxid::ZERO)),
@@ -103,7 +103,8 @@ impl History {
         Ok(())
     }
 
-    /// Keeps an empty result from passing for a quiet time. Returns false if the log begins too late.
+    /// Keeps an empty result from passing for a quiet time. Returns false if the log begins too
+    /// late.
     async fn check_range(&self, cx: &Context, source: &Source) -> Result<bool> {
         let is_future =
             |point| matches!(point, Some(Point::Time(time)) if time > Timestamp::now() + SKEW);

@@ -34,7 +34,7 @@ impl Lock {
         }
         let addresses = match view {
             View::Live(_) if cx.login.is_super => {
-                let clients = cx.clients(i64::MAX).await?.into_iter();
+                let clients = crate::sessions::clients(cx, i64::MAX).await?.into_iter();
                 clients.map(|(id, it)| (format!("{id:#x}"), it)).collect()
             }
             View::Live(_) => addresses(&cx.servers().await?).await?,

@@ -14,8 +14,7 @@ use crate::context::Context;
 use crate::output::{self, Exit, Lines};
 use crate::time;
 use crate::view::is_within;
-pub(crate) use journals::Journals;
-use journals::Story;
+use journals::{Journals, Story};
 
 #[derive(clap::Args)]
 pub(crate) struct Sessions {
@@ -148,6 +147,16 @@ impl<'a> Row<'a> {
             .map(|it| if it.is_empty() { "-" } else { it }.into())
             .into()
     }
+}
+
+/// The address of each session's client since a time, if the superuser asks running servers.
+pub(crate) async fn clients(cx: &mut Context, since_ms: i64) -> Result<HashMap<u64, String>> {
+    if !cx.login.is_super || !cx.is_live().await? {
+        return Ok(HashMap::new());
+    }
+    let journals = Journals::fetch(cx, since_ms).await;
+    let journals = journals.inspect_err(|it| output::warn(format!("no client is named: {it:#}")));
+    Ok(journals.map(|it| it.addresses()).unwrap_or_default())
 }
 
 /// One session, beside what the servers did during its life.

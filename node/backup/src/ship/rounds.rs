@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use jiff::Timestamp;
 
 use super::chain::{Chain, Extended};
-use super::succession::{DeadEnd, forerunner};
+use super::succession::DeadEnd;
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::folder::Folder;
@@ -102,7 +102,8 @@ impl Rounds {
                 Some(dead_ends) => {
                     let member = self.member.clone().expect("a member has answered");
                     let (_, found) = member.range().await?;
-                    if let Some(past) = forerunner(&dead_ends, self.known, member.ensemble, found) {
+                    let is_past = |it: &&DeadEnd| it.is_past_of(member.ensemble, found);
+                    for past in dead_ends.iter().rev().filter(is_past) {
                         origin = past.why;
                         ends.insert(past.number);
                     }

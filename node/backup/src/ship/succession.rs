@@ -19,28 +19,13 @@ impl DeadEnd {
     /// True if it is the past of the ensemble with this id, which is at `found`. A fork never is:
     /// it has writes that the ensemble lacks, and a copy of the volumes has the same id. Without
     /// ids, as with a standalone server, the ensemble must be ahead and not be seeded since.
-    fn is_past_of(&self, ensemble: Option<u64>, found: Zxid) -> bool {
+    pub(super) fn is_past_of(&self, ensemble: Option<u64>, found: Zxid) -> bool {
         let is_ahead = |last: Zxid| found >= last && found.epoch().0 < last.epoch().0 + SEEDED;
         self.why != Origin::Fork
             && match self.ensemble.zip(ensemble) {
                 Some((theirs, ours)) => theirs == ours,
                 None => self.last.is_some_and(is_ahead),
             }
-    }
-}
-
-/// The dead end that a new history continues, and so ends: the one that the shipper has `held`, or
-/// else the only one that fits.
-pub(super) fn forerunner(
-    dead_ends: &[DeadEnd],
-    held: u32,
-    ensemble: Option<u64>,
-    found: Zxid,
-) -> Option<&DeadEnd> {
-    let past = Vec::from_iter(dead_ends.iter().filter(|it| it.is_past_of(ensemble, found)));
-    match past[..] {
-        [only] => Some(only),
-        _ => past.into_iter().find(|it| it.number == held),
     }
 }
 

@@ -38,6 +38,18 @@ pub struct Caller<'a> {
     pub answer_bytes: usize,
 }
 
+/// The superuser's requests that the server's shell answers.
+macro_rules! superusers_request {
+    () => {
+        Request::MoveLeader { .. }
+            | Request::ReadSnapshot { .. }
+            | Request::ReadLog { .. }
+            | Request::ShedClients { .. }
+            | Request::Top { .. }
+            | Request::ReadSessions { .. }
+    };
+}
+
 /// The pattern of all requests that only the leader can answer.
 macro_rules! leaders_request {
     () => {
@@ -84,12 +96,7 @@ pub fn needs_watches(request: &Request) -> bool {
         | Request::Ping
         | Request::Auth { .. }
         | Request::Sasl { .. }
-        | Request::MoveLeader { .. }
-        | Request::ReadSnapshot { .. }
-        | Request::ReadLog { .. }
-        | Request::ShedClients { .. }
-        | Request::Top { .. }
-        | Request::ReadSessions { .. }
+        | superusers_request!()
         | leaders_request!() => false,
     }
 }
@@ -159,12 +166,7 @@ pub fn read(
         Request::Ping => Ok(Response::Empty),
         Request::Auth { .. }
         | Request::Sasl { .. }
-        | Request::MoveLeader { .. }
-        | Request::ReadSnapshot { .. }
-        | Request::ReadLog { .. }
-        | Request::ShedClients { .. }
-        | Request::Top { .. }
-        | Request::ReadSessions { .. }
+        | superusers_request!()
         | leaders_request!() => Err(ErrorCode::UNIMPLEMENTED),
     }
 }

@@ -126,7 +126,11 @@ mod tests {
     fn verdict(health: &str, states: [&str; 3], age: i64) -> (Health, String) {
         let members = (1..)
             .zip(states)
-            .map(|(id, state)| json!({"id": id, "state": state}));
+            .map(|(id, state)| crate::crd::status::MemberStatus {
+                id,
+                state: state.into(),
+                ..Default::default()
+            });
         let status = serde_json::from_value(json!({
             "observedAt": "1970-01-01T00:00:00Z",
             "summary": {"health": health, "reason": "NoLeader"},

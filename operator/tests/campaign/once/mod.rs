@@ -62,7 +62,8 @@ fn applied(spec: Value, prepare: impl FnOnce(&mut World)) -> Sim {
 
 impl Sim {
     /// Checks that ten minutes at rest cost no request but looks at Secrets, which cannot be
-    /// watched: ten at the superuser's, and one at the servers'.
+    /// watched: ten at the superuser's, and one at the servers'. And the status gets a new time at
+    /// every second pass.
     async fn only_looks_at_its_password(&mut self) -> Result<(), String> {
         self.rest().await?;
         self.world.lock().calls.clear();
@@ -72,8 +73,12 @@ impl Sim {
             self.step().await?;
         }
         let world = self.world.lock();
-        assert_eq!(world.calls, [("get".into(), "secrets".into())].into());
-        assert_eq!(world.requests - before, 10 + 1);
+        let calls = [("get", "secrets"), ("patch", "zookeeperensembles/status")];
+        assert_eq!(
+            world.calls,
+            calls.map(|(verb, it)| (verb.into(), it.into())).into()
+        );
+        assert_eq!(world.requests - before, 10 + 1 + 15);
         Ok(())
     }
 

@@ -31,10 +31,10 @@ fn multis_and_the_ends_of_sessions_are_unfolded() {
             YYYY-MM-DD hh:mm:ss  0x8                       session SESSION  ended, and with it /a/lock
             8 changes in the log from YYYY-MM-DD hh:mm:ss (0x1) on
             $ zke -s $ZKE_SOURCE/a --super history --each --at 0x2
-            YYYY-MM-DD hh:mm:ss  0x2                       session SESSION  created /
-            YYYY-MM-DD hh:mm:ss  0x2                       session SESSION  created /b
-            YYYY-MM-DD hh:mm:ss  0x2                       session SESSION  set /
-            YYYY-MM-DD hh:mm:ss  0x2                       session SESSION  set /
+            YYYY-MM-DD hh:mm:ss  0x2                       session SESSION  created /  (ADDRESS)
+            YYYY-MM-DD hh:mm:ss  0x2                       session SESSION  created /b  (ADDRESS)
+            YYYY-MM-DD hh:mm:ss  0x2                       session SESSION  set /  (ADDRESS)
+            YYYY-MM-DD hh:mm:ss  0x2                       session SESSION  set /  (ADDRESS)
             4 changes in the log from YYYY-MM-DD hh:mm:ss (0x1) on
         "#]]);
     }
@@ -46,8 +46,8 @@ fn a_deleted_subtree_comes_back() {
     stage.ok("zke rm -ry /app/conf; zke create -p /app/conf/newer");
     stage.replay(expect![[r#"
         $ zke --super history /app/conf --since 0x2
-        YYYY-MM-DD hh:mm:ss  0x4..0x6                  session SESSION  deleted 3 nodes in /app/conf
-        YYYY-MM-DD hh:mm:ss  0x9..0xa                  session SESSION  created 2 nodes in /app/conf
+        YYYY-MM-DD hh:mm:ss  0x4..0x6                  session SESSION  deleted 3 nodes in /app/conf  (ADDRESS)
+        YYYY-MM-DD hh:mm:ss  0x9..0xa                  session SESSION  created 2 nodes in /app/conf  (ADDRESS)
         5 changes in the log from YYYY-MM-DD hh:mm:ss (0x3) on
         $ zke --super restore /app/conf
         error: say what to go back to: --before ZXID, --at POINT or --from SOURCE. `history` shows the zxids
@@ -71,7 +71,7 @@ fn a_deleted_subtree_comes_back() {
         + /app/conf/two words
         ~ /app/conf
         about to create 2 nodes, change 1, delete 0
-        to undo it: restore /app/conf --at 0x12 --prune
+        to undo it: restore /app/conf --at 0x14 --prune
         restored /app/conf to 0x3: created 2 nodes, changed 1, deleted 0
         $ zke --super diff --before 0x4
         + /app/conf/newer

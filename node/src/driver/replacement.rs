@@ -39,7 +39,7 @@ impl Driver {
             let folder = kept::order(disk.dirs().snap_dir(), committed, is_accepted)?;
             let folder = folder.as_ref().map(|it| tracing::field::display(it.display()));
             match is_accepted {
-                true => tracing::warn!(%committed, folder, "this server has writes whose loss was accepted: it sets its files aside, and takes the leader's data"),
+                true => tracing::warn!(%committed, folder, "this server has writes whose loss was accepted, or data without this ensemble's id: it sets its files aside, and takes the leader's data"),
                 false => tracing::error!(%committed, folder, "the leader lacks writes that this server knows to be committed: it sets its files aside, and takes the leader's data. See the runbook ZooKeeperWritesLost"),
             }
             Ok(())

@@ -71,6 +71,37 @@ fn copies_of_all_voters_keep_the_data_and_end_the_sessions() {
 }
 
 #[test]
+fn a_copy_that_was_granted_its_seat_keeps_it_when_a_second_copy_comes() {
+    let (mut ensemble, _) = with_identity();
+    let leader = ensemble.leader().unwrap();
+    for id in (1..=3).filter(|id| *id != leader) {
+        ensemble.stop(id);
+        let disk = ensemble.disk(id);
+        disk.set_birth(&file(disk, "zookeeper-node.marks"), 1);
+        ensemble.run(id);
+        ensemble.wait_until_serving(id);
+    }
+    for id in 1..=3 {
+        ensemble.wait_until_serving(id);
+        assert!(ensemble.client(id).exists("/a").unwrap());
+    }
+}
+
+#[test]
+fn a_voter_with_data_and_no_id_sets_its_files_aside() {
+    let (mut ensemble, _) = with_identity();
+    ensemble.stop(1);
+    let disk = ensemble.disk(1);
+    disk.lose(&file(disk, "zookeeper-node.identity"));
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
+    assert!(ensemble.client(1).exists("/a").unwrap());
+    let paths = ensemble.disk(1).paths();
+    let is_kept = |path: &PathBuf| path.to_string_lossy().contains("abandoned.");
+    assert!(paths.iter().any(is_kept), "{paths:?}");
+}
+
+#[test]
 fn a_voter_says_how_far_its_history_should_reach() {
     let (mut ensemble, _) = with_identity();
     for id in 1..=3 {

@@ -359,7 +359,7 @@ pub enum Effect {
     KeepHistory {
         /// A committed transaction in them that the leader lacks.
         committed: Zxid,
-        /// True if the administrator has accepted that loss.
+        /// True if that is no alarm: the loss was accepted, or the disk has no id.
         is_accepted: bool,
     },
     /// Log why this server does not vote.

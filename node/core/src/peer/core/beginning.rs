@@ -51,6 +51,7 @@ impl PeerCore {
                 self.loss.floor = positions.fold(self.position(), Zxid::max);
                 // The files stay a copy, because a restart forgets the floor.
                 self.history_state = HistoryState::Whole;
+                self.take_seat(effects);
             }
             _ => return false,
         }

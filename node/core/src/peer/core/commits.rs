@@ -41,8 +41,7 @@ impl PeerCore {
     }
 
     /// Orders that the files outlast the snapshot that is about to replace them.
-    pub(crate) fn keep_history(&mut self, committed: Zxid, effects: &mut Effects) {
-        let is_accepted = self.options.standby.has_lost(committed);
+    pub(crate) fn keep_history(&mut self, committed: Zxid, is_accepted: bool, effects: &mut Effects) {
         effects.push(Effect::KeepHistory {
             committed,
             is_accepted,

@@ -294,11 +294,7 @@ impl PeerCore {
 
     pub(crate) fn mark_whole(&mut self, effects: &mut Effects) {
         (self.history_state, self.loss.is_copy) = (HistoryState::Whole, false);
-        if let Some(generation) = self.identities.granted.take() {
-            let mut identity = self.identities.own.clone();
-            identity.seat(self.my_id, generation);
-            self.set_identity(identity, effects);
-        }
+        self.take_seat(effects);
         if self.keeps_disk {
             effects.push(Effect::HistoryWhole);
         }

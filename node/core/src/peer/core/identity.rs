@@ -243,6 +243,15 @@ impl PeerCore {
         }
     }
 
+    /// Takes the generation that was granted, if one was. A disk that votes must greet with it.
+    pub(super) fn take_seat(&mut self, effects: &mut Effects) {
+        if let Some(generation) = self.identities.granted.take() {
+            let mut identity = self.identities.own.clone();
+            identity.seat(self.my_id, generation);
+            self.set_identity(identity, effects);
+        }
+    }
+
     /// Gives up the vote if another server knows of a later disk with this one's id. Returns the
     /// reason then. That disk may have made promises, so this one is like a disk that has lost
     /// them.

@@ -89,9 +89,23 @@ impl Learner {
         offered.is_some_and(|it| it.ensemble.is_same_as(core.identities.own.ensemble))
     }
 
+    /// True if this voter's data has no id, although every voter has had the leader's. So the disk
+    /// may be another ensemble's, and no zxid says what the two histories share.
+    pub(super) fn is_stranger(&self, core: &PeerCore) -> bool {
+        let offered = self.identity.offered.as_ref();
+        offered.is_some_and(|it| it.ensemble.is_settled)
+            && core.identities.own.ensemble.number == 0
+            && core.history.last() > Zxid::ZERO
+            && core.is_whole()
+            && !self.observer
+    }
+
     /// A committed transaction of this server that the leader lacks. The two share no more than
     /// `shared`.
     pub(super) fn missing_commit(&self, core: &PeerCore, shared: Zxid) -> Option<Zxid> {
+        if self.is_stranger(core) {
+            return Some(core.history.last());
+        }
         let offered = self.identity.offered.as_ref();
         let lineage = offered.map_or(&[][..], |it| &it.lineage);
         core.commit_missing_in(self.epoch, lineage, shared)

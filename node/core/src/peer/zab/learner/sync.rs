@@ -113,7 +113,8 @@ impl Learner {
                 .core
                 .refuse_source(cx.now, self.leader, &place, cx.effects));
         }
-        cx.core.keep_history(committed, cx.effects);
+        let is_accepted = self.is_stranger(cx.core) || cx.core.options.standby.has_lost(committed);
+        cx.core.keep_history(committed, is_accepted, cx.effects);
         Ok(true)
     }
 

@@ -290,7 +290,7 @@ tests:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
             exp_annotations:
               summary: Many sessions of ZooKeeper ensemble shop/demo have expired
-              description: Their clients have lost their locks. `zke sessions` names them, and the cause.
+              description: Their clients have lost their locks and ephemeral nodes. `zke sessions` names each client, and the cause.
               runbook_url: docs/runbooks/ZooKeeperSessionsExpiring.md
       - {eval_time: 15m, alertname: ZooKeeperSessionsExpiring, exp_alerts: []}
 
@@ -307,7 +307,7 @@ tests:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo, kind: ephemeral nodes}
             exp_annotations:
               summary: Clients of ZooKeeper ensemble shop/demo pile up ephemeral nodes
-              description: They keep growing, and the sessions do not. `zke top` names who holds them.
+              description: Their number keeps growing, and that of the sessions does not. `zke top` names the clients that hold them.
               runbook_url: docs/runbooks/ZooKeeperClientLeak.md
 
   - name: a member keeps lost writes until somebody deletes the folder

@@ -217,8 +217,9 @@ fn a_suspended_namesake_hides_no_lost_leader_where_namespaces_are_overwritten() 
     let test = json!({"rule_files": ["rules.json"], "evaluation_interval": "10s", "tests": [{
         "interval": "1m",
         "input_series": [
-            series("leader", "shop", "1 0x10"), series("epoch", "shop", "1x11"), series("suspended", "shop", "0x11"),
-            series("leader", "test", "0x11"), series("epoch", "test", "1x11"), series("suspended", "test", "1x11"),
+            series("leaderless_seconds", "shop", "0+60x11"), series("epoch", "shop", "1x11"), series("suspended", "shop", "0x11"),
+            series("leaderless_seconds", "test", "0+60x11"), series("epoch", "test", "1x11"), series("suspended", "test", "1x11"),
+            series("last_pass_timestamp_seconds", "shop", "0+60x11"), series("last_pass_timestamp_seconds", "test", "0+60x11"),
         ],
         "promql_expr_test": [
             {"expr": firing, "eval_time": "10m", "exp_samples": [{"labels": r#"{namespace="shop"}"#, "value": 1}]},

@@ -286,7 +286,7 @@ fn the_call_of_the_operator_says_what_the_values_say() -> Result<()> {
     let arguments = serde_json::json!([
         "run",
         concat!("--node-image=zookeeper-node:", env!("CARGO_PKG_VERSION")),
-        "--http-address=0.0.0.0:8080",
+        "--http-address=[::]:8080",
         "--lease-name=zookeeper-operator",
         "--concurrency=16",
         "--updates-at-once=1",

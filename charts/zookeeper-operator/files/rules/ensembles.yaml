@@ -514,12 +514,12 @@ groups:
       - alert: ZooKeeperSessionsExpiring
         expr: |-
           (sum by (namespace, ensemble) (increase(stale_sessions_expired{ensemble!=""}[5m]))
-            unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1)
-          > 10 > 0.2 * max by (namespace, ensemble) (max_over_time(global_sessions{ensemble!=""}[10m]))
+            > 0.2 * max by (namespace, ensemble) (max_over_time(global_sessions{ensemble!=""}[10m]))
+          unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 10
         labels: {severity: warning}
         annotations:
           summary: Many sessions of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} have expired
-          description: Their clients have lost their locks. `zke sessions` names them, and the cause.
+          description: Their clients have lost their locks and ephemeral nodes. `zke sessions` names each client, and the cause.
           runbook_url: docs/runbooks/ZooKeeperSessionsExpiring.md
 
       # Watches move between members with their clients, so only their sum tells.
@@ -543,7 +543,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Clients of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} pile up {{ $labels.kind }}
-          description: They keep growing, and the sessions do not. `zke top` names who holds them.
+          description: Their number keeps growing, and that of the sessions does not. `zke top` names the clients that hold them.
           runbook_url: docs/runbooks/ZooKeeperClientLeak.md
 
       - alert: ZooKeeperWritesLost

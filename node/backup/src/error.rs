@@ -46,8 +46,7 @@ pub enum Error {
         what: String,
     },
     #[error(
-        "{place} has the histories {open:?} of different ensembles, such as an original and its copy. Choose one: `zke check` describes them. Then set restore.history, or add its folder to the URL, like {place}/history.{:06}",
-        open[0]
+        "{place} has the histories {open:?} of different ensembles, such as an original and its copy. Choose one: `zke check` describes them. Then set restore.history, or add its folder to the URL, in the form {place}/history.000123"
     )]
     Undecided { place: String, open: Vec<u32> },
     #[error(

@@ -43,6 +43,8 @@ pub struct History {
     pub place: String,
     /// Its number in a backup, and why it began.
     pub origin: Option<(u32, Origin)>,
+    /// The id of the ensemble that has written it into a backup, if that had one.
+    pub ensemble: Option<u64>,
     /// The oldest point.
     pub first: Zxid,
     /// The oldest time, unless there is no log.
@@ -405,6 +407,7 @@ impl Part {
             Ok(History {
                 place,
                 origin: None,
+                ensemble: None,
                 first,
                 since: archive.time_of(first)?,
                 last,
@@ -415,14 +418,12 @@ impl Part {
         match self {
             Self::Backup(folder) => {
                 let stored = wait(Stored::open(folder.clone()))?;
-                let (origin, bytes) = (
-                    Some((folder.number, stored.beginning()?.origin)),
-                    Some(stored.listing.bytes),
-                );
+                let beginning = stored.beginning()?;
                 let (last, until) = stored.end()?;
                 Ok(History {
-                    origin,
-                    bytes,
+                    origin: Some((folder.number, beginning.origin)),
+                    ensemble: beginning.ensemble.map(|it| it.0),
+                    bytes: Some(stored.listing.bytes),
                     ..range(&stored, last, until)?
                 })
             }

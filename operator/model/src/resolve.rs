@@ -74,6 +74,9 @@ pub fn resolve(spec: &ValidSpec, status: &ZooKeeperEnsembleStatus, facts: &Facts
     let marks = Vec::from_iter(facts.marks.iter().map(String::as_str));
     observed.set_follow(spec.follow.as_ref(), status.follow.as_ref(), &marks);
     observed.set_home(spec);
+    if status.follow.as_ref().is_some_and(|it| !it.is_standby()) {
+        observed.forget_former_home();
+    }
     observed.sites.records.clone_from(&status.sites);
     for (id, file) in &facts.files {
         observed.note_standby_file(*id, file);

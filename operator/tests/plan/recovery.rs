@@ -236,6 +236,18 @@ fn a_point_in_the_own_backup_counts_only_in_its_newest_history_unless_another_is
 }
 
 #[test]
+fn a_history_that_was_chosen_among_open_ones_is_the_one_that_the_restore_replaces() {
+    let spec = valid("backup: {url: 's3://b'}, restore: {history: 5}");
+    let mut world = Observed::default();
+    world.backup.shipper = Some(Shipper {
+        bucket: Bucket::HasBackup,
+        ..Shipper::default()
+    });
+    operator::plan::carry_out(&spec, &desired(&spec), &mut world);
+    assert_eq!(world.recovery.record.unwrap().history, Some(5));
+}
+
+#[test]
 fn a_suspension_first_removes_a_voter_whose_volume_would_go_with_its_pod() {
     check(
         "",

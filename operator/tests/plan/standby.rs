@@ -290,3 +290,17 @@ fn a_standbys_observers_restart_by_their_share() {
     "#]],
     );
 }
+
+#[test]
+fn a_promoted_site_that_becomes_a_site_again_forgets_its_former_home() {
+    use operator::resolve::{Facts, resolve, resume};
+    let status = serde_json::from_value(serde_json::json!({"follow": {
+        "state": "Promoted", "detached": true, "secretName": "demo-site-eu",
+        "home": {"site": "eu", "ids": "108-127"},
+    }}));
+    let status = status.unwrap();
+    let spec = crate::demo::valid("follow: {secretName: demo-site-old}");
+    let spec = resume(spec, Some(&status), &[], Default::default());
+    let record = resolve(&spec, &status, &Facts::default()).follow.unwrap().record;
+    assert!(record.is_standby() && record.home.is_none(), "{record:?}");
+}

@@ -73,6 +73,7 @@ fn as_json(checked: &Checked, range: Option<&History>) -> Value {
         "place": checked.place,
         "history": history,
         "origin": origin,
+        "ensemble": range.and_then(|it| it.ensemble).map(|id| format!("{id:#x}")),
         "first": range.map(|it| it.first.to_string()),
         "since": range.and_then(|it| it.since),
         "last": range.map(|it| it.last.to_string()),
@@ -115,6 +116,7 @@ fn as_text(checked: &Checked, range: Option<&History>) -> Vec<String> {
                 .origin
                 .map(|(_, origin)| format!("  origin  {origin:?}").to_lowercase()),
         );
+        lines.extend(range.ensemble.map(|id| format!("  of      ensemble {id:#x}")));
     }
     lines.extend(
         checked

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use kube::ResourceExt;
-use operator_model::crd::Setting;
+use operator_model::crd::{BETA_API_VERSION, Setting};
 use operator_model::crd::follow::zxid_in;
 use operator_model::crd::sharing::OtherClients;
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleSpec, ZooKeeperEnsembleStatus};
 use operator_model::wanted::valid_spec::CONFINEMENT;
 use serde::Serialize;
 use serde_json::{Value, json};
+use zoo::keys::HOLD_WRITES;
 
 /// All that could be found out.
 pub(super) struct Survey<'a> {
@@ -56,6 +57,10 @@ impl Survey<'_> {
         for (key, value) in self.home_settings().filter(|(key, _)| !is_implied(key)) {
             config.insert(key.clone(), Setting::Text(value.clone()));
         }
+        // A planned switch has left that on when this was the home.
+        if spec.config.contains_key(HOLD_WRITES) {
+            config.insert(HOLD_WRITES.into(), Setting::Switch(false));
+        }
         config
     }
 
@@ -72,7 +77,7 @@ impl Survey<'_> {
             metadata["namespace"] = namespace.into();
         }
         let object = json!(self.site);
-        json!({"apiVersion": object["apiVersion"], "kind": object["kind"], "metadata": metadata, "spec": spec})
+        json!({"apiVersion": BETA_API_VERSION, "kind": object["kind"], "metadata": metadata, "spec": spec})
     }
 
     fn voters(&self) -> Finding {
@@ -155,18 +160,34 @@ impl Survey<'_> {
         let denies = self
             .home_settings()
             .any(|it| it == (&CONFINEMENT.into(), &"all".into()));
+        let copied = self.config();
+        let is_missing = |key: &&str| {
+            !self.site.spec.config.contains_key(*key)
+                && !copied.contains_key(*key)
+                && *key != HOLD_WRITES
+        };
+        let homes = self.home.iter().flat_map(|it| it.spec.config.keys());
+        let missing = Vec::from_iter(homes.map(String::as_str).filter(is_missing)).join(", ");
         match &self.site.spec.access {
             Some(access) if denies && access.other_clients != OtherClients::Deny => problem(
                 "settings",
                 "home has access.otherClients: Deny; set that here, too",
             ),
-            _ => ok("settings", "the promotion copies home's into spec.config"),
+            _ if !missing.is_empty() => problem(
+                "settings",
+                format!("home has {missing} in spec.config; set that here, too"),
+            ),
+            _ if self.home.is_some() => ok("settings", "the new home gets all keys of home"),
+            _ => ok(
+                "settings",
+                "the promotion copies the keys that a site shares with home. To compare the others, add --home",
+            ),
         }
     }
 
     fn backup(&self) -> Finding {
         match (&self.site.spec.backup, self.home.map(|it| &it.spec.backup)) {
-            (Some(_), _) => ok("backup", "it begins with the promotion"),
+            (Some(_), _) => ok("backup", "one is declared. It begins with the promotion, so its place was not tried"),
             (None, Some(None)) => ok("backup", "home has none either"),
             (None, _) => problem(
                 "backup",

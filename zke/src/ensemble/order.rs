@@ -314,6 +314,12 @@ impl Order {
     /// that the site must have on disk.
     async fn drain_into(&self, site: (&Place, &ZooKeeperEnsemble)) -> Result<u64> {
         self.confirm("will refuse writes, and be suspended once the site has them all")?;
+        // An interrupted switch has left it so. Only a home that runs can show what it has.
+        if self.ensemble.spec.suspended && self.holds_writes() {
+            self.give(Change::Suspended(false)).await?;
+        } else {
+            self.check_awake()?;
+        }
         // A site that cannot be reached must not cost home a single write.
         last_write(site).await?;
         let drained = async {
@@ -322,8 +328,8 @@ impl Order {
         };
         match drained.await {
             Ok(last) => {
+                // The hold stays, so that a home that somebody resumes takes no write.
                 self.give(Change::Suspended(true)).await?;
-                self.set(&Change::HoldWrites(false)).await?;
                 Ok(last)
             }
             Err(error) => {
@@ -331,6 +337,11 @@ impl Order {
                 Err(error.context("home takes writes again, and nothing was promoted"))
             }
         }
+    }
+
+    fn holds_writes(&self) -> bool {
+        let spec = &self.ensemble.spec;
+        Change::HoldWrites(true).applied(spec) == *spec
     }
 
     fn check_awake(&self) -> Result<()> {

@@ -97,11 +97,13 @@ impl Around {
 impl Checked {
     /// The result of `--dry-run`. The findings are notes, so that the output is a manifest.
     pub(super) fn print(&self, output: Output) -> Result<()> {
-        if !output.is_json() {
+        if output.is_json() {
+            output::json(&json!({"findings": self.findings, "manifest": self.manifest}))?;
+        } else {
             self.findings.iter().for_each(tell);
+            let manifest = serde_yaml::to_string(&self.manifest)?;
+            manifest.lines().try_for_each(output::line)?;
         }
-        let result = json!({"findings": self.findings, "manifest": self.manifest});
-        output.result(&result, serde_yaml::to_string(&self.manifest)?.trim_end())?;
         ensure!(
             self.findings.iter().all(|it| it.verdict == Verdict::Ok),
             Exit::Different.because("a failover to this site would not be complete")

@@ -40,7 +40,8 @@ fn a_planned_switch_loses_no_write_and_ends_with_a_complete_home() -> Result<()>
         pair.wait_state("InSync")?;
         let at_site = pair.site.at_rest()?;
         let manifest = String::from_utf8(promote(pair, &["--dry-run"])?.stdout)?;
-        ensure!(manifest.contains("jute.maxbuffer"), "{manifest}");
+        let config = &serde_yaml::from_str::<Value>(&manifest)?["spec"]["config"];
+        ensure!(config["jute.maxbuffer"] == "2000000", "{manifest}");
 
         let readers = Writers::start(&at_site, 1)?;
         readers.wait_progress(5, MAX_WAIT)?;
@@ -64,6 +65,9 @@ fn a_planned_switch_loses_no_write_and_ends_with_a_complete_home() -> Result<()>
         let status = fs::read_to_string(pair.site.operator.dir().join("status.yaml"))?;
         let spec = &serde_yaml::from_str::<Value>(&status)?["spec"];
         ensure!(spec["config"]["jute.maxbuffer"] == "2000000", "{spec}");
+        let status = fs::read_to_string(pair.home.operator.dir().join("status.yaml"))?;
+        let spec = &serde_yaml::from_str::<Value>(&status)?["spec"];
+        ensure!(spec["config"]["holdWrites"] == true, "{spec}");
         Ok(())
     })
 }

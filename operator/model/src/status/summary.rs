@@ -107,9 +107,10 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
     };
     Summary {
         health: as_planned(&first.reason, stalled.is_some()).unwrap_or(health),
-        reason: match first.type_ == BACKED_UP && first.reason != SUSPENDED_BEHIND {
-            true => "NotBackedUp".into(),
-            false => first.reason.clone(),
+        reason: match first.type_.as_str() {
+            BACKED_UP if first.reason != SUSPENDED_BEHIND => "NotBackedUp".into(),
+            WRITES_HELD => WRITES_HELD.into(),
+            _ => first.reason.clone(),
         },
         message: first.message.clone(),
         ..figures

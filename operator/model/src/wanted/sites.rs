@@ -116,8 +116,8 @@ impl ValidSpec {
         for role in [&mut self.voters, &mut self.observers] {
             let Some(home) = &self.home else { break };
             // Otherwise its own `spec.access` would let in clients that home refuses.
-            role.config
-                .retain(|key, _| !is_standby || !SHARED_KEYS.contains(&key.as_str()));
+            let is_homes = |key: &str| SHARED_KEYS.contains(&key) || key == zoo::keys::HOLD_WRITES;
+            role.config.retain(|key, _| !is_standby || !is_homes(key));
             for (key, value) in &home.settings {
                 role.config.entry(key.clone()).or_insert(value.clone());
             }

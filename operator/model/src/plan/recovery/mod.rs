@@ -244,7 +244,15 @@ fn seed(spec: &ValidSpec, observed: &Observed, record: &RecoveryStatus) -> Verdi
         Task::Failing(_) if member.undersized => Verdict::Do(Step::GrowVolume { id }),
         Task::Failing(why) => failed(&format!("{why}{}", hint(spec, record))),
         Task::Running => Verdict::Wait(Reason::Seeding),
-        Task::Succeeded => enter(Phase::Waiting, record),
+        Task::Succeeded => {
+            // Among several open histories, the chosen one is the one that this ensemble replaces.
+            let history = match spec.source(record) {
+                Some(Source::Own(_, chosen, _)) => record.history.or(chosen),
+                _ => record.history,
+            };
+            let record = record.clone();
+            enter(Phase::Waiting, &RecoveryStatus { history, ..record })
+        }
     }
 }
 

@@ -97,6 +97,14 @@ impl Observed {
         }
     }
 
+    /// A promoted site that has just become a site again must not take its last home for the new
+    /// one. It reads its Secret in the next pass.
+    pub(crate) fn forget_former_home(&mut self) {
+        if let Some(follow) = self.follow.as_mut().filter(|it| it.record.is_standby()) {
+            follow.record.home = None;
+        }
+    }
+
     /// A standby's member reads its source's servers only when it starts. So a stale file calls for
     /// a restart, as an edit of the template does.
     pub(crate) fn outdate_stale_standbys(&mut self) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use node_backup::{Point, Source, tree_at};
-use node_client::{Client, ErrorCode, State};
+use node_client::{Client, ErrorCode, Pending, State};
 use node_core::replica::{Replica, path};
 
 use crate::ensemble::{Kube, Reach, reach};
@@ -45,6 +45,8 @@ pub(crate) struct Context {
     pub(crate) current: Option<String>,
     /// The chroot, once the source is open.
     pub(crate) root: Root,
+    /// In a script: the syncs that have travelled with the line's first request.
+    pub(crate) syncs: Option<Vec<Pending<()>>>,
     opened: Option<Opened>,
     /// Keeps the forwarded ports open.
     pub(crate) reach: Option<Reach>,
@@ -67,6 +69,7 @@ impl Context {
             output,
             current: None,
             root: Root::default(),
+            syncs: None,
             opened: None,
             reach: None,
             session: None,
@@ -138,11 +141,9 @@ impl Context {
     pub(crate) async fn whole_view(&mut self, point: Option<Point>) -> Result<View> {
         if point.is_none() && self.is_live().await? {
             let client = self.session().await?;
-            match client.sync("/").await {
-                Err(error) if error.code() == Some(ErrorCode::NOT_READ_ONLY) => output::warn(
-                    "the server has no quorum and is read-only, so its data may be old",
-                ),
-                synced => synced?,
+            match &mut self.syncs {
+                Some(syncs) => syncs.push(client.sync("/")),
+                None => before_reading(client.sync("/")).await?,
             }
             return Ok(View::Live(client));
         }
@@ -188,7 +189,20 @@ impl Context {
     /// A session for a command that works only in the present.
     pub(crate) async fn client(&mut self) -> Result<Client> {
         self.refuse_point()?;
-        Ok(self.synced().await?.chroot(&self.root.enter("/"))?)
+        let client = self.session().await?;
+        match &mut self.syncs {
+            Some(syncs) => syncs.push(client.sync("/")),
+            None => client.sync("/").await?,
+        }
+        Ok(client.chroot(&self.root.enter("/"))?)
+    }
+
+    /// Fails if the last line of a script may have read old data.
+    pub(crate) async fn check_syncs(&mut self) -> Result<()> {
+        for sync in self.syncs.iter_mut().flat_map(std::mem::take) {
+            before_reading(sync).await?;
+        }
+        Ok(())
     }
 
     /// The session without the chroot, once its server has all that was acknowledged.
@@ -334,4 +348,15 @@ impl Context {
 /// Ends a session if its server answers. Otherwise it expires by itself.
 pub(crate) async fn close(session: Client) {
     drop(tokio::time::timeout(Duration::from_secs(2), session.close()).await);
+}
+
+/// Waits for a sync. A read-only server refuses it, but can still be read.
+async fn before_reading(sync: Pending<()>) -> Result<()> {
+    match sync.await {
+        Err(error) if error.code() == Some(ErrorCode::NOT_READ_ONLY) => {
+            output::warn("the server has no quorum and is read-only, so its data may be old");
+            Ok(())
+        }
+        synced => Ok(synced?),
+    }
 }

@@ -2,6 +2,7 @@
 //! (docs/reference/protocol.md §2.9).
 
 use anyhow::{Result, bail, ensure};
+use futures::future::try_join_all;
 use node_client::CreateMode;
 use node_core::proto::data::AclList;
 use node_core::replica::path;
@@ -54,8 +55,9 @@ impl Quota {
         if all.is_empty() {
             output::note(format!("{path} has no quota"));
         }
-        for (top, limits) in all {
-            let usage = view.entry(&node(&top, STATS), Detail::Data).await?;
+        let paths = Vec::from_iter(all.iter().map(|(top, _)| node(top, STATS)));
+        let usages = try_join_all(paths.iter().map(|it| view.entry(it, Detail::Data))).await?;
+        for ((top, limits), usage) in all.into_iter().zip(usages) {
             let usage = StatsTrack::parse(&String::from_utf8_lossy(usage.bytes()));
             // A quota above the chroot limits all that the user sees.
             let mut row = json!({"path": cx.root.leave(&top).unwrap_or("/")});

@@ -33,6 +33,7 @@ pub(crate) fn run(runtime: &Runtime, cx: &mut Context) -> Result<()> {
 
 /// Stops at the first error: after a failed `cd`, an `rm` would hit other nodes.
 fn follow_script(runtime: &Runtime, cx: &mut Context) -> Result<()> {
+    cx.syncs = Some(Vec::new());
     for number in 1_u64.. {
         let (mut text, place) = (String::new(), || format!("stopped at line {number}"));
         if io::stdin().read_line(&mut text).with_context(place)? == 0 {
@@ -42,6 +43,7 @@ fn follow_script(runtime: &Runtime, cx: &mut Context) -> Result<()> {
             Some(line) if line.is_exit() => break,
             Some(line) => line
                 .run(runtime, cx, std::future::pending())
+                .and_then(|()| runtime.block_on(cx.check_syncs()))
                 .with_context(place)?,
             None => {}
         }

@@ -38,6 +38,9 @@ pub const RESTORE_BYTES: u64 = 8 << 30;
 /// The writes of a restore that wait for their commits at a time, in bytes.
 pub const RESTORE_BATCH_BYTES: usize = 128 * 1024;
 
+/// The same for a restore by a client, which may be far away.
+pub const RESTORE_WINDOW_BYTES: usize = 4 * 1024 * 1024;
+
 /// The longest wait of a restore for the leader's answer.
 pub const RESTORE_TIME_LIMIT: Duration = Duration::from_secs(20);
 

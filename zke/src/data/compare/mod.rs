@@ -89,7 +89,8 @@ async fn compare(cx: &mut Context, standby: &mut Context, top: &str) -> Result<(
     }
     let readable = pairs.finish();
     let progress = Progress::start("reading the nodes again that differ");
-    for batch in suspects.chunks(BATCH) {
+    // Each batch pauses between its rounds, so few large ones are faster.
+    for batch in suspects.chunks(8 * BATCH) {
         sides.settle(cx.output, batch, &mut tally).await?;
     }
     drop(progress);

@@ -103,7 +103,11 @@ impl<'a> Restoration<'a> {
 
     /// Does a small piece of work.
     pub fn next(&mut self, tree: &DataTree) -> Task {
-        if self.bytes < limits::RESTORE_BATCH_BYTES
+        let window = match self.is_live {
+            true => limits::RESTORE_BATCH_BYTES,
+            false => limits::RESTORE_WINDOW_BYTES,
+        };
+        if self.bytes < window
             && let Some((path, step)) = self.walk.as_mut().and_then(|walk| walk.next(tree))
         {
             return step.map_or(Task::Continue, |step| self.send(path, step));

@@ -1,5 +1,5 @@
 //! A client's frames, for those who drive a connection themselves
-//! (docs/reference/protocol.md §1.2–§1.4).
+//! (docs/internals/protocol.md §1.2–§1.4).
 
 use std::time::Duration;
 use std::{fmt, io};

@@ -1,5 +1,5 @@
 //! The watches of a session, and the events that each of them sees
-//! (docs/reference/protocol.md §2.8).
+//! (docs/internals/protocol.md §2.8).
 
 use std::collections::BTreeMap;
 

@@ -30,7 +30,7 @@ fn golden(name: &str) -> Vec<u8> {
     std::fs::read(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-/// The entries of a log file (docs/reference/protocol.md §5.2).
+/// The entries of a log file (docs/internals/protocol.md §5.2).
 fn log(name: &str) -> Vec<TxnEntry> {
     let mut input = Reader::new(golden(name));
     input.take(16).unwrap();

@@ -1,4 +1,4 @@
-//! Checks the examples in docs/reference/protocol.md: each one decodes, encodes to the same bytes,
+//! Checks the examples in docs/internals/protocol.md: each one decodes, encodes to the same bytes,
 //! and occurs in the recordings of genuine servers, unless only our own servers send it.
 
 use std::fs;
@@ -49,7 +49,7 @@ fn line_bytes(line: &str, out: &mut Vec<u8>) {
 }
 
 fn examples() -> Vec<Example> {
-    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/protocol.md");
+    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/internals/protocol.md");
     let text = fs::read_to_string(book).unwrap();
     let mut lines = text.lines().zip(1..);
     let mut examples = Vec::new();
@@ -159,13 +159,13 @@ fn messages_in_the_protocols_description_are_genuine() {
         assert_eq!(
             again(&kind, &bytes),
             bytes,
-            "docs/reference/protocol.md:{line}"
+            "docs/internals/protocol.md:{line}"
         );
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         let known = kind == "own packet" || recorded.contains(&format!("\"{hex}\""));
         assert!(
             known,
-            "docs/reference/protocol.md:{line}: no server has sent this"
+            "docs/internals/protocol.md:{line}: no server has sent this"
         );
         count += 1;
     }

@@ -1,4 +1,4 @@
-//! SASL as ZooKeeper speaks it (docs/reference/protocol.md §10). The two sides do not negotiate a
+//! SASL as ZooKeeper speaks it (docs/internals/protocol.md §10). The two sides do not negotiate a
 //! mechanism: each takes it from its section of a JAAS file. This crate turns tokens into tokens,
 //! and knows nothing of how they travel.
 

@@ -1,4 +1,4 @@
-//! The commands of the AdminServer, with Apache's names and keys (docs/reference/protocol.md §8.3).
+//! The commands of the AdminServer, with Apache's names and keys (docs/internals/protocol.md §8.3).
 //! `snapshot`, `restore` and `shed_connections` check the caller, so the port handles them itself.
 
 use std::collections::BTreeMap;

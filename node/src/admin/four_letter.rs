@@ -1,4 +1,4 @@
-//! Four-letter words on the client port (docs/reference/protocol.md §8.1).
+//! Four-letter words on the client port (docs/internals/protocol.md §8.1).
 
 use std::fmt::{Display, Write};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ macro_rules! commands {
     ($($name:ident = $word:literal,)*) => {
         /// A known four-letter word.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[expect(missing_docs, reason = "the words are those of docs/reference/protocol.md §8.1")]
+        #[expect(missing_docs, reason = "the words are those of docs/internals/protocol.md §8.1")]
         pub enum Command { $($name,)* }
 
         impl Command {

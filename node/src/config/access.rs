@@ -1,5 +1,5 @@
 //! The settings for identities: how clients and servers prove who they are, and who may do
-//! everything (docs/reference/protocol.md §10).
+//! everything (docs/internals/protocol.md §10).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

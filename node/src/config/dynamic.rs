@@ -1,4 +1,4 @@
-//! The files of dynamic reconfiguration (docs/reference/protocol.md §6.2): the membership moves out
+//! The files of dynamic reconfiguration (docs/internals/protocol.md §6.2): the membership moves out
 //! of `zoo.cfg` into `zoo.cfg.dynamic.VERSION`. A configuration that is proposed but not yet
 //! committed is kept in `zoo.cfg.dynamic.next`.
 //!

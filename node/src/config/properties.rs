@@ -1,4 +1,4 @@
-//! Parser for Java's properties files (docs/reference/protocol.md §7.1). Keeps the line of every
+//! Parser for Java's properties files (docs/internals/protocol.md §7.1). Keeps the line of every
 //! entry.
 //!
 //! Keys and values are trimmed, as in ZooKeeper. Order and duplicates are kept: the last duplicate

@@ -192,7 +192,7 @@ const COMMENT: &str = "# begins a comment only at the start of a line";
 
 const QUOTES: [char; 2] = ['"', '\''];
 
-/// The used keys whose wrong values stop Apache, too (docs/reference/protocol.md §7.2). It reads
+/// The used keys whose wrong values stop Apache, too (docs/internals/protocol.md §7.2). It reads
 /// the others as Java's system properties, which fall back in silence.
 const PARSED: &[&str] = &[
     "clientPort",

@@ -1,5 +1,5 @@
 //! The settings for TLS: which port takes it, and with which stores
-//! (docs/reference/protocol.md §10.1). The stores themselves are read later, and again whenever
+//! (docs/internals/protocol.md §10.1). The stores themselves are read later, and again whenever
 //! they change.
 
 use std::path::PathBuf;

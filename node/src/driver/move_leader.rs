@@ -1,4 +1,4 @@
-//! The superuser's request for another leader (docs/reference/protocol.md §1.11).
+//! The superuser's request for another leader (docs/internals/protocol.md §1.11).
 
 use node_core::peer::effect::Input;
 use node_core::zxid::ServerId;

@@ -1,5 +1,5 @@
 //! The table's metrics as text for Prometheus, and as keys for `mntr`
-//! (docs/reference/protocol.md §9.3 and docs/reference/protocol.md §8.2).
+//! (docs/internals/protocol.md §9.3 and docs/internals/protocol.md §8.2).
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! The AdminServer: commands over HTTP (docs/reference/protocol.md §8.3).
+//! The AdminServer: commands over HTTP (docs/internals/protocol.md §8.3).
 
 use std::io::{self, Read};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! SASL between servers (docs/reference/protocol.md §10.4). On the quorum port it comes first, on
+//! SASL between servers (docs/internals/protocol.md §10.4). On the quorum port it comes first, on
 //! the election port after the introduction.
 
 use std::io;

@@ -1,5 +1,5 @@
 //! The quorum port: a stream of packets between a learner and its leader
-//! (docs/reference/protocol.md §4.1).
+//! (docs/internals/protocol.md §4.1).
 //!
 //! A link has a reader task and a writer task. The driver appends packets to the link's queue. A
 //! snapshot in the queue is read from the tree piece by piece while it is sent, and later packets

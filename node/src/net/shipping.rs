@@ -1,4 +1,4 @@
-//! Answers `ReadSnapshot` and `ReadLog` (docs/reference/protocol.md §1.11).
+//! Answers `ReadSnapshot` and `ReadLog` (docs/internals/protocol.md §1.11).
 //!
 //! Files and the tree are read on threads of their own. The driver only publishes how far its
 //! history may be shipped, and never waits for a reader.

@@ -1,5 +1,5 @@
 //! Reads the committed part of a running server's files, for backups and slow learners
-//! (docs/reference/protocol.md §1.11).
+//! (docs/internals/protocol.md §1.11).
 //!
 //! The log's thread goes on writing meanwhile, and may truncate what is not committed. So nothing
 //! behind the last committed record is looked at, and nothing that was read ahead is kept for the

@@ -1,5 +1,5 @@
 //! TLS as a ZooKeeper server needs it: Java's key stores and trust stores, its names for
-//! certificates, and whom it trusts (docs/reference/protocol.md §10). This crate takes bytes and
+//! certificates, and whom it trusts (docs/internals/protocol.md §10). This crate takes bytes and
 //! returns configurations for rustls. It opens no file and no socket.
 
 mod endpoint;

@@ -1,4 +1,4 @@
-//! The jute record codec (docs/reference/protocol.md §1.1): big-endian, no tags, no padding.
+//! The jute record codec (docs/internals/protocol.md §1.1): big-endian, no tags, no padding.
 //!
 //! A record lists its fields once, with [`record!`](crate::record); the codec follows from their
 //! types. Every length is checked against the rest of the input before anything is allocated.

@@ -1,5 +1,5 @@
 //! The parts of the answers to `srvr`, `conf` and `mntr` that the server writes, and that probes
-//! and the operator read (docs/reference/protocol.md §8.1). Lines that none of them reads are known
+//! and the operator read (docs/internals/protocol.md §8.1). Lines that none of them reads are known
 //! only to the server.
 
 /// The mode of a server that serves clients.

@@ -1,4 +1,4 @@
-//! The list of an ensemble's servers as text (docs/reference/protocol.md §6.1): how each line is
+//! The list of an ensemble's servers as text (docs/internals/protocol.md §6.1): how each line is
 //! read and written.
 //!
 //! Servers keep it in their files, send it to each other and show it in `/zookeeper/config`; the

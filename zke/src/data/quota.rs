@@ -1,5 +1,5 @@
 //! `quota`: reads and writes the nodes below `/zookeeper/quota` as zkCli does
-//! (docs/reference/protocol.md §2.9).
+//! (docs/internals/protocol.md §2.9).
 
 use anyhow::{Result, bail, ensure};
 use futures::future::try_join_all;

@@ -1,4 +1,4 @@
-//! Checks that all citations of `docs/reference/protocol.md`, and the links within it, lead to
+//! Checks that all citations of `docs/internals/protocol.md`, and the links within it, lead to
 //! existing sections.
 
 use std::collections::BTreeMap;
@@ -8,7 +8,7 @@ use tidy::{Source, check, sources};
 
 /// Path of the description. In a citation, the section sign and a number follow it, or a range of
 /// two sections.
-const PROTOCOL: &str = "docs/reference/protocol.md";
+const PROTOCOL: &str = "docs/internals/protocol.md";
 const SECTION: char = '\u{a7}';
 
 /// The sections of the protocol's description: their numbers, and the anchors that GitHub generates

@@ -1,5 +1,5 @@
 //! Handshakes: for a new session, or for a client that reconnects with its session, which it may
-//! have had at another member (docs/reference/protocol.md §1.3).
+//! have had at another member (docs/internals/protocol.md §1.3).
 
 use bytes::Bytes;
 

@@ -1,4 +1,4 @@
-//! Puts the tree's digest into some of a leader's proposals (docs/reference/protocol.md §2.13).
+//! Puts the tree's digest into some of a leader's proposals (docs/internals/protocol.md §2.13).
 //!
 //! A digest in each would double the hashing of every write. It covers the whole tree, so a later
 //! one finds a difference just as well. The tree lags behind the proposals, so the leader first

@@ -1,4 +1,4 @@
-//! Sessions that only this server knows (docs/reference/protocol.md §2.10). Their beginning and
+//! Sessions that only this server knows (docs/internals/protocol.md §2.10). Their beginning and
 //! their end are no transactions.
 //!
 //! ```text

@@ -1,4 +1,4 @@
-//! Read-only mode (docs/reference/protocol.md §2.12): clients that accept old data are answered
+//! Read-only mode (docs/internals/protocol.md §2.12): clients that accept old data are answered
 //! without a leader.
 //!
 //! ```text

@@ -1,5 +1,5 @@
-//! Sessions: their ids and passwords (docs/reference/protocol.md §1.3), and the leader's tracker
-//! that expires them (docs/reference/protocol.md §2.10).
+//! Sessions: their ids and passwords (docs/internals/protocol.md §1.3), and the leader's tracker
+//! that expires them (docs/internals/protocol.md §2.10).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;

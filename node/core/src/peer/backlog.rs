@@ -1,4 +1,4 @@
-//! Brings a learner up to date that must not get a snapshot (docs/reference/protocol.md §4.5).
+//! Brings a learner up to date that must not get a snapshot (docs/internals/protocol.md §4.5).
 //!
 //! Apache's servers keep their log when they get one. Suppose server 1 has logged up to 10, gets a
 //! snapshot of 50, and logs on from 51. Later it leads, and server 2 comes with 8. It gets 9, 10,

@@ -1,5 +1,5 @@
 //! A DIFF whose beginning is no longer in memory, but still in the leader's log
-//! (docs/reference/protocol.md §4.5).
+//! (docs/internals/protocol.md §4.5).
 //!
 //! The peer cannot read its log. It orders a snapshot, and offers this in its place. Both end with
 //! the same transaction, so the packets that follow fit either.

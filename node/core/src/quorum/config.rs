@@ -1,5 +1,5 @@
 //! The configuration of an ensemble: its servers, their roles, what counts as a quorum
-//! (docs/reference/protocol.md §6.1).
+//! (docs/internals/protocol.md §6.1).
 //!
 //! Clients see the text form in `/zookeeper/config`, and servers send it to each other. It is
 //! printed as it was read.

@@ -1,4 +1,4 @@
-//! Decides what is a quorum (docs/reference/protocol.md §3.7), in pure functions.
+//! Decides what is a quorum (docs/internals/protocol.md §3.7), in pure functions.
 
 use std::collections::BTreeMap;
 

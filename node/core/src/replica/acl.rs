@@ -1,5 +1,5 @@
 //! Access control lists (ACLs): the permission check, the schemes, and the cleanup of lists that
-//! clients send (docs/reference/protocol.md §2.6).
+//! clients send (docs/internals/protocol.md §2.6).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
 //! The feature flags by which ClickHouse's client learns of its operations, and the server's zone
-//! (docs/reference/protocol.md §1.12).
+//! (docs/internals/protocol.md §1.12).
 //!
 //! They are not stored. A node would travel to Apache's servers, which would then announce what
 //! they cannot do.

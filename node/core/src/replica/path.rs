@@ -1,4 +1,4 @@
-//! Validates and splits the paths of znodes (docs/reference/protocol.md §2.1).
+//! Validates and splits the paths of znodes (docs/internals/protocol.md §2.1).
 
 use std::fmt::Write;
 

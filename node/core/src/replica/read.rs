@@ -1,4 +1,4 @@
-//! Answers reads from the current tree (docs/reference/protocol.md §2.6–§2.8).
+//! Answers reads from the current tree (docs/internals/protocol.md §2.6–§2.8).
 //!
 //! [`read`] answers every read request and registers its watch in the same step. [`PlainRead`] is
 //! the fast path.

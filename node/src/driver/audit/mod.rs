@@ -1,4 +1,4 @@
-//! The audit log: who has changed what (docs/reference/protocol.md §10.6).
+//! The audit log: who has changed what (docs/internals/protocol.md §10.6).
 //!
 //! A write is logged by its client's server when that applies the transaction, even if the client
 //! has left by then. If the server cannot learn what became of it, the result is `unknown`. A

@@ -1,5 +1,5 @@
 //! A client proves who it is: by a certificate when it connects, or by SASL later
-//! (docs/reference/protocol.md §10.2, docs/reference/protocol.md §10.5).
+//! (docs/internals/protocol.md §10.2, docs/internals/protocol.md §10.5).
 
 use std::io::{self, ErrorKind};
 use std::sync::LazyLock;

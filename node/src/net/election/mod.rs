@@ -1,4 +1,4 @@
-//! The election port: one connection for each pair of servers (docs/reference/protocol.md §3.1).
+//! The election port: one connection for each pair of servers (docs/internals/protocol.md §3.1).
 //!
 //! One task owns all connections. The server with the greater id dials. If a server with a smaller
 //! id calls, this server hangs up and calls back. Only the newest message for each peer matters, so

@@ -1,5 +1,5 @@
 //! The format of one log file: a header, then records, then nothing or zeros
-//! (docs/reference/protocol.md §5.2).
+//! (docs/internals/protocol.md §5.2).
 //!
 //! A reader must tell the end of the log from damage. If a record is broken, one of three things
 //! happened:

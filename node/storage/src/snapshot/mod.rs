@@ -1,4 +1,4 @@
-//! Snapshot files (docs/reference/protocol.md §5.5): a header, a body, and seals over everything
+//! Snapshot files (docs/internals/protocol.md §5.5): a header, a body, and seals over everything
 //! before them.
 //!
 //! Callers produce and parse the body (sessions, ACLs and nodes, up to and including the final path

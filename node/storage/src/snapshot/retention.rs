@@ -1,5 +1,5 @@
 //! Removes snapshots and log files that no recovery needs any more
-//! (docs/reference/protocol.md §5.7).
+//! (docs/internals/protocol.md §5.7).
 
 use std::path::PathBuf;
 

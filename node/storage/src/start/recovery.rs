@@ -1,4 +1,4 @@
-//! Recovery from disk (docs/reference/protocol.md §5.6): the newest whole snapshot, then the log
+//! Recovery from disk (docs/internals/protocol.md §5.6): the newest whole snapshot, then the log
 //! after it.
 //!
 //! The snapshot's parser becomes the tree into which the log is replayed. So [`load`] and

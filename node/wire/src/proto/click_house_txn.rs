@@ -1,4 +1,4 @@
-//! The form of ClickHouse's writes in Apache's log (docs/reference/protocol.md §1.12).
+//! The form of ClickHouse's writes in Apache's log (docs/internals/protocol.md §1.12).
 //!
 //! Each such write is logged in a multi. Where it is not exactly one of Apache's, a check says what
 //! has happened. Checks change nothing, so Apache's servers apply the same changes.

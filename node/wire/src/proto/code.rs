@@ -1,4 +1,4 @@
-//! The error codes of replies (docs/reference/protocol.md §1.6).
+//! The error codes of replies (docs/internals/protocol.md §1.6).
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Records shared by requests, transactions and snapshots (docs/reference/protocol.md §1.5).
+//! Records shared by requests, transactions and snapshots (docs/internals/protocol.md §1.5).
 
 use std::borrow::Borrow;
 use std::ops::Deref;

@@ -1,4 +1,4 @@
-//! The messages on the election port (docs/reference/protocol.md §3.1–§3.2).
+//! The messages on the election port (docs/internals/protocol.md §3.1–§3.2).
 //!
 //! There is one connection per pair of servers. The caller sends an [`Introduction`]. Then both
 //! sides send [`Notification`]s, each after its length. Our servers also send [`Probe`]s.
@@ -130,7 +130,7 @@ impl Notification {
     }
 }
 
-/// A message that tests the speed of a link (docs/reference/protocol.md §4.13). It has the form of
+/// A message that tests the speed of a link (docs/internals/protocol.md §4.13). It has the form of
 /// a notification with an unknown state, which other servers ignore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Probe {

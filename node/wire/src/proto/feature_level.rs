@@ -1,5 +1,5 @@
 //! The negotiation of the extensions of Apache's protocol between servers
-//! (docs/reference/protocol.md §4.13).
+//! (docs/internals/protocol.md §4.13).
 //!
 //! A learner offers its latest feature level, and the leader answers with the latest one that both
 //! know. Both numbers stand in the field for the protocol's version, of which other servers only

@@ -1,5 +1,5 @@
 //! The messages between a leader and its learners on the quorum port
-//! (docs/reference/protocol.md §4.1).
+//! (docs/internals/protocol.md §4.1).
 //!
 //! The stream is a plain sequence of `QuorumPacket` records without a length in front. So
 //! [`decode_packet`] measures a record before it reads it.
@@ -163,7 +163,7 @@ pub enum Packet {
     /// leader → learner: a quorum has the history, so start serving.
     UpToDate,
     /// leader → learner, only among our servers: I step down on purpose, perhaps for this successor
-    /// (docs/reference/protocol.md §4.13).
+    /// (docs/internals/protocol.md §4.13).
     Handover(Option<ServerId>),
     /// In both directions, only among our servers: my pings or answers wait for a flush or behind a
     /// large packet. It confirms nothing.

@@ -1,4 +1,4 @@
-//! Transactions, as in the log, PROPOSAL and INFORM (docs/reference/protocol.md §5.3).
+//! Transactions, as in the log, PROPOSAL and INFORM (docs/internals/protocol.md §5.3).
 
 use bytes::{Bytes, BytesMut};
 
@@ -31,7 +31,7 @@ record! {
     pub struct TxnDigest {
         /// The version of the digest: 2.
         pub version: i32,
-        /// The digest (docs/reference/protocol.md §2.13).
+        /// The digest (docs/internals/protocol.md §2.13).
         pub tree: i64,
     }
 }
@@ -70,7 +70,7 @@ pub struct CreateTxn {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(
     missing_docs,
-    reason = "the fields are those of the transaction records in docs/reference/protocol.md §5.3"
+    reason = "the fields are those of the transaction records in docs/internals/protocol.md §5.3"
 )]
 pub enum Txn {
     CreateSession {

@@ -179,7 +179,7 @@ pub(super) async fn erase(zk: &Client, tenant: &Tenant) -> Result<(), Error> {
     Ok(())
 }
 
-/// Writes the nodes of docs/reference/protocol.md §2.9. Servers count the subtree when the second
+/// Writes the nodes of docs/internals/protocol.md §2.9. Servers count the subtree when the second
 /// one is created.
 async fn limit(zk: &Client, tenant: &Tenant, quota: Quota) -> Result<(), Error> {
     let node = quota_node(&tenant.path());

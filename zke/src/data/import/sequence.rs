@@ -9,7 +9,7 @@ use node_core::replica::path;
 
 use crate::output::Progress;
 
-/// The number of a node's next sequential child, from its stat (docs/reference/protocol.md §2.4).
+/// The number of a node's next sequential child, from its stat (docs/internals/protocol.md §2.4).
 pub(super) fn next(cversion: i32, num_children: i32) -> i32 {
     (cversion.wrapping_add(num_children).cast_unsigned() / 2).cast_signed()
 }

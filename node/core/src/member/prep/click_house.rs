@@ -1,4 +1,4 @@
-//! ClickHouse's checks and removals (docs/reference/protocol.md §1.12). A removal becomes a list of
+//! ClickHouse's checks and removals (docs/internals/protocol.md §1.12). A removal becomes a list of
 //! deletes, which [`flatten`] puts into the multi around it.
 
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! `create`, `create2`, `createContainer`, `createTTL` (docs/reference/protocol.md §2.2).
+//! `create`, `create2`, `createContainer`, `createTTL` (docs/internals/protocol.md §2.2).
 
 use super::Check;
 use super::overlay::Node;

@@ -520,7 +520,7 @@ impl Check<'_> {
 }
 
 /// The version that follows `version`, if `expected` allows it (−1 allows any). A version is never
-/// −1 (docs/reference/protocol.md §2.3).
+/// −1 (docs/internals/protocol.md §2.3).
 pub(crate) fn next_version(version: i32, expected: i32) -> Result<i32, ErrorCode> {
     if expected != -1 && expected != version {
         return Err(ErrorCode::BAD_VERSION);

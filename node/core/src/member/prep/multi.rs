@@ -9,7 +9,7 @@ use crate::proto::txn::Txn;
 impl Check<'_> {
     /// Each operation sees the changes of those before it. If one fails, it becomes an error in the
     /// transaction, those after it become "runtime inconsistency", and none of them is applied
-    /// (docs/reference/protocol.md §5.3).
+    /// (docs/internals/protocol.md §5.3).
     pub(super) fn multi(&mut self, ops: Vec<Request>) -> Txn {
         let changes = self.overlay.len();
         let mut failed = false;

@@ -1,4 +1,4 @@
-//! Quotas that refuse (docs/reference/protocol.md §2.9).
+//! Quotas that refuse (docs/internals/protocol.md §2.9).
 //!
 //! Unlike in Apache's server, changes that are not yet applied count, too. Otherwise one `multi`,
 //! or writes that do not wait for each other, could exceed a quota by any amount.

@@ -1,5 +1,5 @@
 //! `reconfig`: a new configuration of the ensemble as a transaction
-//! (docs/reference/protocol.md §6.3).
+//! (docs/internals/protocol.md §6.3).
 
 use std::collections::{BTreeMap, BTreeSet};
 

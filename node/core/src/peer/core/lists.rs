@@ -1,4 +1,4 @@
-//! Lets servers work together that differ in `reconfigEnabled` (docs/reference/protocol.md §6.2).
+//! Lets servers work together that differ in `reconfigEnabled` (docs/internals/protocol.md §6.2).
 //!
 //! With that key, the first leader gives the list of servers a version. Without it, the version
 //! stays as it is. A leader refuses a learner with a later version than its own, because the voters

@@ -1,4 +1,4 @@
-//! Fast leader election (docs/reference/protocol.md §3.2–§3.5). Each server votes, and switches to
+//! Fast leader election (docs/internals/protocol.md §3.2–§3.5). Each server votes, and switches to
 //! any better vote that it hears of, until a quorum has the same vote.
 //!
 //! The messages are Apache's, but two changes make it faster. When every reachable voter has the

@@ -1,4 +1,4 @@
-//! ZooKeeper atomic broadcast (docs/reference/protocol.md §4): replicates one history of
+//! ZooKeeper atomic broadcast (docs/internals/protocol.md §4): replicates one history of
 //! transactions to all servers.
 //!
 //! A transaction is only an id and bytes here.

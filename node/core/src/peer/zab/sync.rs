@@ -1,4 +1,4 @@
-//! Brings a learner up to date (docs/reference/protocol.md §4.5). The decision is one pure
+//! Brings a learner up to date (docs/internals/protocol.md §4.5). The decision is one pure
 //! function, [`plan_sync`].
 
 use super::history::History;

@@ -1,5 +1,5 @@
 //! Stores each distinct ACL once, with a use count and the number that identifies it in snapshots
-//! (docs/reference/protocol.md §5.5).
+//! (docs/internals/protocol.md §5.5).
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;

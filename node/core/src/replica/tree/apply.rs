@@ -3,7 +3,7 @@
 //!
 //! Transactions contain absolute values, so a log can be replayed over a tree that already holds
 //! some of its changes (a fuzzy snapshot of a Java server). The rules are those of
-//! docs/reference/protocol.md §5.6, step 3, and one more: a transaction that is older than the node
+//! docs/internals/protocol.md §5.6, step 3, and one more: a transaction that is older than the node
 //! that it would change is skipped. This matters if the log does not list the nodes of closed
 //! sessions. Then an ephemeral node may already have a successor at the same path, which an older
 //! `setData` must not change, because no deletion in the log would undo that.

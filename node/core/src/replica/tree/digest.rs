@@ -1,4 +1,4 @@
-//! The digest of the whole tree, updated with every change (docs/reference/protocol.md §2.13).
+//! The digest of the whole tree, updated with every change (docs/internals/protocol.md §2.13).
 
 use crc32fast::Hasher;
 

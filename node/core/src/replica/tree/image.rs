@@ -1,4 +1,4 @@
-//! Reads the body of a snapshot (docs/reference/protocol.md §5.5, items 2 to 5) from pieces of any
+//! Reads the body of a snapshot (docs/internals/protocol.md §5.5, items 2 to 5) from pieces of any
 //! size.
 //!
 //! Memory for a field is allocated only once its bytes have arrived, so a broken stream cannot

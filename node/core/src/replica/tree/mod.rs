@@ -338,7 +338,7 @@ impl DataTree {
     }
 
     /// Iterates over the containers and TTL nodes, starting at `from`. Each comes with its path if
-    /// it may be deleted by now (docs/reference/protocol.md §2.5). `never_used_ms` is how long a
+    /// it may be deleted by now (docs/internals/protocol.md §2.5). `never_used_ms` is how long a
     /// container may wait for its first child; 0 means forever.
     pub fn expiring(
         &self,

@@ -1,4 +1,4 @@
-//! The meanings of `ephemeralOwner` (docs/reference/protocol.md §2.5): a session, a container, a
+//! The meanings of `ephemeralOwner` (docs/internals/protocol.md §2.5): a session, a container, a
 //! time to live, or nothing.
 
 use crate::proto::txn::CreateOp;

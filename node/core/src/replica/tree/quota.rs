@@ -1,5 +1,5 @@
 //! Quotas: limits that clients set on a subtree, and the usage that every server tracks beside them
-//! (docs/reference/protocol.md §2.9). Usage is not logged, because it follows from the tree.
+//! (docs/internals/protocol.md §2.9). Usage is not logged, because it follows from the tree.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Watches: which connection waits for which change (docs/reference/protocol.md §2.8).
+//! Watches: which connection waits for which change (docs/internals/protocol.md §2.8).
 //!
 //! Each watched path is stored once, with a small sorted vector of watchers. A watcher is a
 //! connection's slot and its modes in the two tables, *data* and *child*. Each connection knows its

@@ -38,7 +38,7 @@ pub(in crate::start) fn allow_removals(
     };
     let mut reader = LogFileReader::open(dir, &file.path)?;
     while reader.last() < known.flushed && matches!(reader.next_record()?, Next::Record(_)) {}
-    // A truncation cuts a file right after a record (docs/reference/protocol.md §5.4).
+    // A truncation cuts a file right after a record (docs/internals/protocol.md §5.4).
     let lacks_end = (file.zxid..known.flushed).contains(&reader.last());
     if !lacks_end || reader.position() != reader.len() {
         return Ok(None);

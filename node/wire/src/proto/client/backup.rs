@@ -1,5 +1,5 @@
 //! The replies to `ReadSnapshot` and `ReadLog`, with which the superuser copies a server's history
-//! (docs/reference/protocol.md §1.11). They hold only what is committed, and what this server has
+//! (docs/internals/protocol.md §1.11). They hold only what is committed, and what this server has
 //! applied and flushed.
 //!
 //! | error | meaning |

@@ -1,4 +1,4 @@
-//! The records of ClickHouse's operations (docs/reference/protocol.md §1.12).
+//! The records of ClickHouse's operations (docs/internals/protocol.md §1.12).
 
 use bytes::{BufMut, Bytes, BytesMut};
 

@@ -1,4 +1,4 @@
-//! The handshake: a client's first frame and the answer (docs/reference/protocol.md §1.3).
+//! The handshake: a client's first frame and the answer (docs/internals/protocol.md §1.3).
 
 use bytes::{Bytes, BytesMut};
 

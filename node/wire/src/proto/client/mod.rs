@@ -1,5 +1,5 @@
 //! The client port: handshake, requests, replies and watch events
-//! (docs/reference/protocol.md §1.3–§1.8).
+//! (docs/internals/protocol.md §1.3–§1.8).
 
 mod backup;
 pub mod click_house;
@@ -189,7 +189,7 @@ pub enum EventType {
 /// SyncConnected, the only state that a server reports in an event.
 pub const STATE_SYNC_CONNECTED: i32 = 3;
 
-/// Appends the complete frame of a watch event (docs/reference/protocol.md §1.8). `zxid` is the
+/// Appends the complete frame of a watch event (docs/internals/protocol.md §1.8). `zxid` is the
 /// transaction's, or −1 for a change that the client missed.
 pub fn write_event(zxid: Zxid, event: EventType, path: &str, out: &mut BytesMut) {
     write_frame(out, |out| {

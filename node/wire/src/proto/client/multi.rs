@@ -1,4 +1,4 @@
-//! The encoding of `multi` and `multiRead` (docs/reference/protocol.md §1.7).
+//! The encoding of `multi` and `multiRead` (docs/internals/protocol.md §1.7).
 
 use bytes::{Bytes, BytesMut};
 

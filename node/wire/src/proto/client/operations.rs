@@ -1,5 +1,5 @@
 //! The table of all operations: everything that is known of each, in one place
-//! (docs/reference/protocol.md §1.5).
+//! (docs/internals/protocol.md §1.5).
 //!
 //! A new operation is a new row. It breaks no program, because `node-client` offers frozen enums of
 //! its own.
@@ -58,7 +58,7 @@ macro_rules! operations {
 
         /// A decoded request.
         #[derive(Clone, Debug, PartialEq, Eq)]
-        #[expect(missing_docs, reason = "the fields are those of the records in docs/reference/protocol.md §1.5")]
+        #[expect(missing_docs, reason = "the fields are those of the records in docs/internals/protocol.md §1.5")]
         pub enum Request {
             $($(#[$doc])* $name $({ $($field: $type),* })?,)*
             /// `create` and its variants.

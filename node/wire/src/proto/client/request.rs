@@ -1,4 +1,4 @@
-//! The parts of requests that are more than a list of fields (docs/reference/protocol.md §1.5).
+//! The parts of requests that are more than a list of fields (docs/internals/protocol.md §1.5).
 
 use bytes::{Bytes, BytesMut};
 

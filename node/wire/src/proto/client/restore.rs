@@ -1,5 +1,5 @@
 //! The request with which the AdminServer or the superuser restores nodes
-//! (docs/reference/protocol.md §1.11).
+//! (docs/internals/protocol.md §1.11).
 
 use bytes::{Bytes, BytesMut};
 

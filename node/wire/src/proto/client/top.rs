@@ -1,5 +1,5 @@
 //! The reply to `Top`, which tells the superuser who keeps a server busy
-//! (docs/reference/protocol.md §1.11).
+//! (docs/internals/protocol.md §1.11).
 
 use bytes::Bytes;
 

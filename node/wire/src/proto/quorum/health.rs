@@ -1,4 +1,4 @@
-//! What our servers tell each other about their trees (docs/reference/protocol.md §4.13).
+//! What our servers tell each other about their trees (docs/internals/protocol.md §4.13).
 
 use bytes::BytesMut;
 

@@ -1,4 +1,4 @@
-//! The way of a learner's requests to the leader (docs/reference/protocol.md §4.13).
+//! The way of a learner's requests to the leader (docs/internals/protocol.md §4.13).
 
 use crate::zxid::{SessionId, Zxid};
 

@@ -1,5 +1,5 @@
 //! The leader's broadcast: sends proposals at once, and commits them in order
-//! (docs/reference/protocol.md §4.8).
+//! (docs/internals/protocol.md §4.8).
 
 use super::{Leader, Phase};
 use crate::peer::core::{Context, PeerCore};

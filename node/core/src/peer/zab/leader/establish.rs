@@ -1,5 +1,5 @@
 //! Establishes an epoch: a quorum connects, promises to follow it, and gets the leader's history
-//! (docs/reference/protocol.md §4.3–§4.7).
+//! (docs/internals/protocol.md §4.3–§4.7).
 
 use super::{Leader, Phase};
 use crate::limits;

@@ -1,4 +1,4 @@
-//! The leader: discovery, synchronization, broadcast (docs/reference/protocol.md §4.3–§4.8).
+//! The leader: discovery, synchronization, broadcast (docs/internals/protocol.md §4.3–§4.8).
 //!
 //! ```text
 //! Discovery ─quorum connected─► AwaitingEpochAcks ─quorum promised─► AwaitingOwnDisk ─history durable─►

@@ -1,5 +1,5 @@
 //! A follower or an observer. It takes over its leader's history, then logs what the leader
-//! proposes and applies what the leader commits (docs/reference/protocol.md §4.2–§4.8).
+//! proposes and applies what the leader commits (docs/internals/protocol.md §4.2–§4.8).
 //!
 //! Nothing is applied before UPTODATE, because only then is it certain that a quorum has the
 //! history. There are two exceptions. What follows a snapshot becomes part of the new tree, which

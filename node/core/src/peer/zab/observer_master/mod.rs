@@ -1,5 +1,5 @@
 //! An observer master: a follower that serves observers, so that the leader need not
-//! (docs/reference/protocol.md §4.10). An observer that learns from the leader itself can do the
+//! (docs/internals/protocol.md §4.10). An observer that learns from the leader itself can do the
 //! same, and counts as a follower here.
 //!
 //! ```text

@@ -447,7 +447,7 @@ impl Member {
                 }
                 Question::SyncHere(session, place) => {
                     self.pipeline.answer(session, place);
-                    self.release_syncs(cx, session);
+                    self.release_answers(cx, session);
                 }
                 Question::Sync(link) => {
                     let answer = Answer::Sync;

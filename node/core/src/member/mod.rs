@@ -53,7 +53,7 @@ use pipeline::Pipeline;
 pub use proposing::ProposalOptions;
 use question::Question;
 use read_only::ReadOnly;
-use requests::{answer_sync, may_pass};
+use requests::{answer_without_txn, may_pass};
 pub use service::HOLD_MS;
 use service::{Mode, Period, Service};
 pub use settings::{ClientPolicy, MemberSettings, SessionKind};
@@ -480,7 +480,9 @@ impl Member {
             } else {
                 self.pipeline.committed(session, cxid, op)
             };
-        syncs.into_iter().for_each(|sync| answer_sync(cx, sync));
+        syncs
+            .into_iter()
+            .for_each(|sync| answer_without_txn(cx, sync));
         let moves = session_moves::is_record(&entry) && !mutant!(StaysThoughMoved);
         let ends = op == OpCode::CloseSession as i32 || moves;
         let closing = ends
@@ -507,7 +509,7 @@ impl Member {
             closing,
         });
         if !is_of_others {
-            self.release_syncs(cx, session);
+            self.release_answers(cx, session);
         }
         self.answer_apache_syncs(cx);
         self.answer_questions(cx);

@@ -1,6 +1,6 @@
 //! The way of a client's write or sync to the leader, and the answer to a sync.
 
-use super::pipeline::Pending;
+use super::pipeline::{Pending, Place};
 use super::prep::WriteRequest;
 use super::question::Question;
 use super::session::Owner;
@@ -62,19 +62,24 @@ impl Member {
             // Such a leader might never answer.
             Mode::Learner(_) if self.peer.learns_from_apache() && is_extension(&request) => {
                 cx.work(Work::Reached(Limit::OldLeader, session));
-                self.pipeline.answer(session, place);
-                return self.release_syncs(cx, session);
+                return self.refuse(cx, session, place);
             }
             // Home would end the connection, and with it those of all other clients.
             Mode::Learner(_)
                 if self.peer.is_site() && changes_membership(request.op as i32, &request.body) =>
             {
-                self.pipeline.answer(session, place);
-                return self.release_syncs(cx, session);
+                return self.refuse(cx, session, place);
             }
             _ => {}
         }
         self.send_to_leader(cx, request);
+    }
+
+    /// Answers a write that no leader is to get with `Unimplemented`, after the session's earlier
+    /// requests.
+    fn refuse(&mut self, cx: &mut Context<'_>, session: SessionId, place: Place) {
+        self.pipeline.answer(session, place);
+        self.release_answers(cx, session);
     }
 
     /// Proposes or forwards a request.
@@ -109,14 +114,14 @@ impl Member {
             self.settle(cx, self.service.period().records_moves);
         } else if let Some((session, place)) = self.service.syncs().and_then(|it| it.pop_front()) {
             self.pipeline.answer(session, place);
-            self.release_syncs(cx, session);
+            self.release_answers(cx, session);
         }
     }
 
-    /// Answers the completed syncs that are now first in their session's queue.
-    pub(super) fn release_syncs(&mut self, cx: &mut Context<'_>, session: SessionId) {
+    /// Answers the syncs and refused writes that are now first in their session's queue.
+    pub(super) fn release_answers(&mut self, cx: &mut Context<'_>, session: SessionId) {
         while let Some(pending) = self.pipeline.take_answered(session) {
-            answer_sync(cx, pending);
+            answer_without_txn(cx, pending);
         }
     }
 }
@@ -139,7 +144,7 @@ fn is_extension(request: &WriteRequest) -> bool {
 }
 
 /// Answers a sync, or a write that the leader would not take, if its client is still there.
-pub(super) fn answer_sync(cx: &mut Context<'_>, pending: Pending) {
+pub(super) fn answer_without_txn(cx: &mut Context<'_>, pending: Pending) {
     let Some(connection) = pending.connection else {
         return;
     };

@@ -1,4 +1,4 @@
-//! The link between a site and its home (docs/reference/sites.md#the-link). `port` is home's end,
+//! The link between a site and its home (docs/internals/server.md#a-sites-link). `port` is home's end,
 //! and `calls` the site's.
 //!
 //! Each connection has TLS, and begins with a line from each side. One then carries a learner's

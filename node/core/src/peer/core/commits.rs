@@ -41,7 +41,12 @@ impl PeerCore {
     }
 
     /// Orders that the files outlast the snapshot that is about to replace them.
-    pub(crate) fn keep_history(&mut self, committed: Zxid, is_accepted: bool, effects: &mut Effects) {
+    pub(crate) fn keep_history(
+        &mut self,
+        committed: Zxid,
+        is_accepted: bool,
+        effects: &mut Effects,
+    ) {
         effects.push(Effect::KeepHistory {
             committed,
             is_accepted,

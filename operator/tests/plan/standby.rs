@@ -301,6 +301,9 @@ fn a_promoted_site_that_becomes_a_site_again_forgets_its_former_home() {
     let status = status.unwrap();
     let spec = crate::demo::valid("follow: {secretName: demo-site-old}");
     let spec = resume(spec, Some(&status), &[], Default::default());
-    let record = resolve(&spec, &status, &Facts::default()).follow.unwrap().record;
+    let record = resolve(&spec, &status, &Facts::default())
+        .follow
+        .unwrap()
+        .record;
     assert!(record.is_standby() && record.home.is_none(), "{record:?}");
 }

@@ -116,7 +116,11 @@ fn as_text(checked: &Checked, range: Option<&History>) -> Vec<String> {
                 .origin
                 .map(|(_, origin)| format!("  origin  {origin:?}").to_lowercase()),
         );
-        lines.extend(range.ensemble.map(|id| format!("  of      ensemble {id:#x}")));
+        lines.extend(
+            range
+                .ensemble
+                .map(|id| format!("  of      ensemble {id:#x}")),
+        );
     }
     lines.extend(
         checked

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use kube::ResourceExt;
-use operator_model::crd::{BETA_API_VERSION, Setting};
 use operator_model::crd::follow::zxid_in;
 use operator_model::crd::sharing::OtherClients;
+use operator_model::crd::{BETA_API_VERSION, Setting};
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleSpec, ZooKeeperEnsembleStatus};
 use operator_model::wanted::valid_spec::CONFINEMENT;
 use serde::Serialize;
@@ -187,7 +187,10 @@ impl Survey<'_> {
 
     fn backup(&self) -> Finding {
         match (&self.site.spec.backup, self.home.map(|it| &it.spec.backup)) {
-            (Some(_), _) => ok("backup", "one is declared. It begins with the promotion, so its place was not tried"),
+            (Some(_), _) => ok(
+                "backup",
+                "one is declared. It begins with the promotion, so its place was not tried",
+            ),
             (None, Some(None)) => ok("backup", "home has none either"),
             (None, _) => problem(
                 "backup",

@@ -116,7 +116,7 @@ fn a_stopped_ensemble_is_shown_and_reported_but_not_changed() -> Result<()> {
     says(&operator, "move-leader .", 1, "three voters")?;
     says(&operator, "restart .", 6, "no voter to spare")?;
     operator.stop()?;
-    says(&operator, "status .", 0, "outdated")?;
+    says(&operator, "status .", 1, "outdated")?;
     says(&operator, "restart . --yes", 1, "nothing runs")?;
     says(&operator, "report .", 0, "left out metrics/member-1.txt")?;
     operator.run(tools::operator()?, tools::node()?, &[])?;

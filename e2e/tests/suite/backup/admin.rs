@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use anyhow::{Context, Result, ensure};
-use e2e::check;
+use e2e::check::{self, SUPER, SUPER_DIGEST};
 use e2e::client::{Client, Request};
 use e2e::config::{Role, free_port, loopback};
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
@@ -89,7 +89,7 @@ pub(super) fn with_admin_server(ensemble: &mut Ensemble, id: u32) -> Result<u16>
         ensemble.server(id).data_dir().with_file_name("zoo.cfg"),
     );
     let admin = format!(
-        "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
+        "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n{SUPER_DIGEST}\n"
     );
     fs::write(
         &path,
@@ -104,7 +104,7 @@ pub(super) fn upload(port: u16, snapshot: &[u8]) -> Result<String> {
     let length = snapshot.len();
     write!(
         stream,
-        "POST /commands/restore HTTP/1.0\r\nAuthorization: ip\r\nContent-Length: {length}\r\n\r\n"
+        "POST /commands/restore HTTP/1.0\r\nAuthorization: digest {SUPER}\r\nContent-Length: {length}\r\n\r\n"
     )?;
     stream.write_all(snapshot)?;
     stream.read_to_string(&mut answer)?;
@@ -114,7 +114,10 @@ pub(super) fn upload(port: u16, snapshot: &[u8]) -> Result<String> {
 /// The snapshot's name and content.
 pub(super) fn download(port: u16) -> Result<(String, Vec<u8>)> {
     let (mut stream, mut all) = (TcpStream::connect(loopback(port))?, Vec::new());
-    stream.write_all(b"GET /commands/snapshot HTTP/1.0\r\nAuthorization: ip\r\n\r\n")?;
+    write!(
+        stream,
+        "GET /commands/snapshot HTTP/1.0\r\nAuthorization: digest {SUPER}\r\n\r\n"
+    )?;
     stream.read_to_end(&mut all)?;
     let end = all.windows(4).position(|it| it == b"\r\n\r\n");
     let body = all.split_off(end.context("the answer has no head")? + 4);

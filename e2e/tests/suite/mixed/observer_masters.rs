@@ -50,6 +50,9 @@ fn an_observer_that_is_ahead_of_emptied_voters_does_not_wait_forever() -> Result
     ensemble.wait_observer_masters()?;
     Client::connect(ensemble.server(4).address(), MAX_WAIT)?.close()?;
     ensemble.server(4).terminate(MAX_WAIT)?;
+    // With the id of the former ensemble, it would rightly stay out.
+    let files = ensemble.server(4).data_dir().join("version-2");
+    std::fs::remove_file(files.join("zookeeper-node.identity"))?;
     for voter in &mut ensemble.servers[..3] {
         voter.kill()?;
         std::fs::remove_dir_all(voter.data_dir().join("version-2"))?;

@@ -206,7 +206,7 @@ fn broken_stores_are_reported_and_change_nothing_and_a_dropped_ca_counts_no_more
     wait_for("the refusal", MAX_WAIT, || {
         Ok(server
             .log()
-            .contains("certificate has expired")
+            .contains("or a CA in its chain, has expired")
             .then_some(()))
     })?;
     open(server, &bob, None)?.ping()?;
@@ -274,7 +274,7 @@ fn ask_for_snapshots(checks_address: bool, from_elsewhere: &[u8; 12]) -> Result<
         "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
     );
     let strict = format!(
-        "admin.rateLimiterIntervalInMS=0\nadmin.forceHttps=true\nadmin.needClientAuth=true\nssl.clientHostnameVerification={checks_address}\n"
+        "admin.rateLimiterIntervalInMS=0\nadmin.forceHttps=true\nadmin.needClientAuth=true\nssl.clientHostnameVerification={checks_address}\nX509AuthenticationProvider.superUser=CN=admin\n"
     );
     let ensemble = start(&clients, &format!("{stores}{admin}{strict}"))?;
     for (ca, host, status) in [

@@ -71,8 +71,14 @@ impl Member {
         let named = request.password.as_deref().unwrap_or_default();
         let Some(password) = self.ids.password(session) else {
             // The other servers know the secret, which is just being introduced. So the session may
-            // well be alive, and the client must not hear that it has expired.
-            cx.work(Work::Close(connection));
+            // well be alive, and the client must not hear that it has expired. But one that is not
+            // in the tree began before a seed, and no server will ever know its secret.
+            let may_live = cx.replica.sessions().contains_key(&session)
+                || cx.replica.last_zxid() < request.last_zxid_seen;
+            cx.work(match may_live {
+                true => Work::Close(connection),
+                false => client.expired(connection, is_reader),
+            });
             return;
         };
         if !is_password(&password, named) {

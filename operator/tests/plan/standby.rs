@@ -299,7 +299,7 @@ fn a_promoted_site_that_becomes_a_site_again_forgets_its_former_home() {
         "home": {"site": "eu", "ids": "108-127"},
     }}));
     let status = status.unwrap();
-    let spec = crate::demo::valid("follow: {secretName: demo-site-old}");
+    let spec = valid("follow: {secretName: demo-site-old}");
     let spec = resume(spec, Some(&status), &[], Default::default());
     let record = resolve(&spec, &status, &Facts::default())
         .follow

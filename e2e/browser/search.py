@@ -23,7 +23,8 @@ COMMON = {
     "disk full": "docs/guide/troubleshooting.html#disks",
     "observer": "docs/guide/kubernetes.html#observers",
 }
-WIDTHS = (360, 1280, 1920)
+# A phone, and a laptop with the menu open. A wider screen only adds room.
+WIDTHS = (360, 1280)
 COUNT_CUT_OFF = "[...document.querySelectorAll('.table-wrapper')].filter(it => it.scrollWidth > it.clientWidth + 1).length"
 
 site = Path(sys.argv[1]).resolve()

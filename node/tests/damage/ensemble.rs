@@ -10,17 +10,18 @@ use node::storage::StorageError;
 use node::storage::dirs::DataDirs;
 use node::storage::epoch::EpochFiles;
 use node::storage::files::{FileSystem, Open};
-use node::storage::initialize;
 use node::storage::marks::Marks;
 use node::storage::retention;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, StoreOptions};
 use node::storage::txn_log::{LogOptions, TxnLog};
+use node::storage::{initialize, kept};
 use node_core::member;
 use node_core::peer::effect::{Answer, Effect, Effects, Input, LinkId, LogCommand, Notice, Output};
 use node_core::peer::history_state::HistoryState;
 use node_core::peer::{Peer, Recovered};
 use node_core::proto::election::PeerState;
+use node_core::proto::identity::{EnsembleId, Identity};
 use node_core::proto::quorum::{PROTOCOL_VERSION, Packet, Proposal};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
 use node_core::replica::Replica;
@@ -71,6 +72,9 @@ pub(crate) struct Member {
     pub(crate) failed: Option<StorageError>,
     /// Its history state at the last start.
     pub(crate) history_state: Option<HistoryState>,
+    /// It is kept apart from the disk, because these tests are about the history. The simulator
+    /// damages the note of the identity.
+    ensemble: EnsembleId,
 }
 
 pub(crate) struct Ensemble {
@@ -118,6 +122,7 @@ impl Ensemble {
             running: None,
             failed: None,
             history_state: None,
+            ensemble: EnsembleId::default(),
         };
         Self {
             members: disks.into_iter().map(|(id, d)| (id, member(d))).collect(),
@@ -173,7 +178,10 @@ impl Ensemble {
             last_zxid: opened.replica.last_zxid(),
             recent: opened.recent.into(),
             history_state: opened.history_state,
-            identity: opened.identity,
+            identity: Identity {
+                ensemble: member.ensemble,
+                ..opened.identity
+            },
             ..Recovered::default()
         };
         member.history_state = Some(opened.history_state);
@@ -558,11 +566,19 @@ impl Ensemble {
             Effect::HistoryWhole => {
                 store::trust(&running.dirs, &running.marks, TreeOptions::default())?
             }
-            // These tests are about the history. The simulator damages the note of the identity.
-            Effect::NoteIdentity(it) => self
-                .queue
-                .push_back((id, Event::Input(Input::IdentityNoted(it)))),
-            Effect::KeepHistory { committed, .. } => panic!("the leader of {id} lacks {committed}"),
+            Effect::NoteIdentity(it) => {
+                self.members.get_mut(&id).unwrap().ensemble = it.ensemble;
+                let noted = Event::Input(Input::IdentityNoted(it));
+                self.queue.push_back((id, noted));
+            }
+            Effect::KeepHistory {
+                committed,
+                is_accepted,
+            } => {
+                let has_no_id = running.peer.identity().ensemble.number == 0;
+                assert!(is_accepted && has_no_id, "{id} loses {committed}");
+                kept::order(running.dirs.snap_dir(), committed, is_accepted)?;
+            }
             Effect::NotVoting(why) => running.not_voting = Some(why),
             Effect::Halt(why) => panic!("member {id} halted: {why}"),
             Effect::RoleChanged(role) if std::env::var_os("DAMAGE_TRACE").is_some() => {

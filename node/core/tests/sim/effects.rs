@@ -94,7 +94,10 @@ impl World {
     }
 
     fn keep_history(&mut self, id: ServerId, committed: Zxid, is_accepted: bool) {
-        self.checkers.keeps_history(id, committed, is_accepted);
+        // Data without an id may be anybody's, so it is kept without an alarm.
+        if !is_accepted || self.peer(id).identity().ensemble.number != 0 {
+            self.checkers.keeps_history(id, committed, is_accepted);
+        }
         let disk = &mut self.nodes.get_mut(&id).unwrap().disk;
         let ordered = disk.keep_history(committed, is_accepted);
         self.must_be_saved(id, ordered);

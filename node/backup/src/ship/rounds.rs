@@ -107,6 +107,8 @@ impl Rounds {
                         origin = past.why;
                         ends.insert(past.number);
                     }
+                    let restored = dead_ends.iter().filter(|it| it.is_restored(found));
+                    ends.extend(restored.map(|it| it.number));
                 }
             }
             let begun = self.begin(now, progress, origin, ends).await;
@@ -187,6 +189,7 @@ impl Rounds {
                     .map(|it| it.last)
                     .or(first.map(|it| it.first))
                     .map(|it| it.zxid),
+                is_own: folder.number == self.known,
             });
         }
         self.chain = None;

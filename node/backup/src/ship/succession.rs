@@ -13,14 +13,22 @@ pub(super) struct DeadEnd {
     pub(super) ensemble: Option<u64>,
     /// The last transaction that it is known to have.
     pub(super) last: Option<Zxid>,
+    /// True if this shipper has written it, and so from the servers that it asks now.
+    pub(super) is_own: bool,
 }
 
 impl DeadEnd {
+    /// True if its very servers were seeded since, and are at `found`. That is a restore, not a
+    /// copy.
+    pub(super) fn is_restored(&self, found: Zxid) -> bool {
+        self.is_own && self.last.is_some_and(|last| has_seed_between(last, found))
+    }
+
     /// True if it is the past of the ensemble with this id, which is at `found`. A fork never is:
     /// it has writes that the ensemble lacks, and a copy of the volumes has the same id. Without
     /// ids, as with a standalone server, the ensemble must be ahead and not be seeded since.
     pub(super) fn is_past_of(&self, ensemble: Option<u64>, found: Zxid) -> bool {
-        let is_ahead = |last: Zxid| found >= last && found.epoch().0 < last.epoch().0 + SEEDED;
+        let is_ahead = |last: Zxid| found >= last && !has_seed_between(last, found);
         self.why != Origin::Fork
             && match self.ensemble.zip(ensemble) {
                 Some((theirs, ours)) => theirs == ours,
@@ -29,6 +37,7 @@ impl DeadEnd {
     }
 }
 
-/// A seed lies between two epochs that are this far apart. The old ensemble may have had elections
-/// since, which make the leap look smaller.
-const SEEDED: i64 = EPOCH_LEAP / 2;
+/// The old ensemble may have had elections since, which make a seed's leap look smaller.
+fn has_seed_between(earlier: Zxid, later: Zxid) -> bool {
+    later.epoch().0 >= earlier.epoch().0 + EPOCH_LEAP / 2
+}

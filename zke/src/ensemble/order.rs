@@ -388,7 +388,10 @@ impl Order {
             let words = match self.place.read(&self.name).await {
                 Err(error) => format!("{error:#}"),
                 Ok(seen) => match state(&seen) {
-                    State::Done => return show::status(self.output, &self.place, &seen),
+                    State::Done => {
+                        drop(progress);
+                        return show::status(self.output, &self.place, &seen);
+                    }
                     State::Stuck(words) => {
                         bail!("the {noun} is set, but the operator cannot go on. {words}")
                     }

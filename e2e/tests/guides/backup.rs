@@ -113,7 +113,7 @@ fn undo_mistakes(terminal: &mut Terminal) -> Result<()> {
     let history = terminal.run("--since 1h")?;
     let line = history
         .lines()
-        .find(|line| line.ends_with("deleted 2 nodes in /solr/configs"));
+        .find(|line| line.contains("deleted 2 nodes in /solr/configs  (127.0.0.1:"));
     let zxid = line.and_then(|line| line.split([' ', '.']).find(|word| word.starts_with("0x")));
     terminal.replace("0x500001a2c", zxid.context(history.clone())?);
     shows(

@@ -16,7 +16,7 @@ fn nodes_are_deleted_restored_backed_up_and_copied() -> Result<()> {
     let history = terminal.run("--since")?;
     let mistake = history
         .lines()
-        .find(|line| line.ends_with("deleted 2 nodes in /shop/config"));
+        .find(|line| line.contains("deleted 2 nodes in /shop/config "));
     let zxid = mistake.and_then(|line| line.split([' ', '.']).find(|word| word.starts_with("0x")));
     terminal.replace(
         "ZXID",

@@ -1,5 +1,5 @@
-//! The link between a site and its home (docs/internals/server.md#a-sites-link). `port` is home's end,
-//! and `calls` the site's.
+//! The link between a site and its home (docs/internals/server.md#a-sites-link). `port` is home's
+//! end, and `calls` the site's.
 //!
 //! Each connection has TLS, and begins with a line from each side. One then carries a learner's
 //! packets. Another repeats the lines every second: on the first, news of the lag would wait behind

@@ -94,6 +94,8 @@ pub struct Ensemble {
     pub leader: Option<String>,
     /// Moments since there was a leader.
     pub leaderless: u32,
+    /// The last second in which a client was served.
+    pub served_at: i64,
     /// The last membership committed by a quorum.
     pub committed: Option<Membership>,
     pub epoch: u64,

@@ -13,6 +13,7 @@ mod cert_manager;
 mod claims;
 pub mod clients;
 mod defaults;
+mod display;
 mod election;
 mod ensemble;
 mod http;

@@ -216,6 +216,7 @@ impl World {
         self.tick_ensemble();
         self.tick_sites();
         self.check_history();
+        self.check_display();
         self.report();
     }
 

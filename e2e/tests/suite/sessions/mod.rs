@@ -1,6 +1,7 @@
 //! Local sessions, read-only mode and `leaderServes`. At long depth, the same checks run on
 //! Apache's servers, in mixed ensembles.
 
+mod causes;
 mod leader_serves;
 mod local;
 mod read_only;

@@ -1,5 +1,6 @@
 //! A site and its home as real processes, with 60 ms and 50 Mbit/s between them.
 
+mod campaign;
 mod flood;
 mod impostors;
 mod link;

@@ -150,13 +150,7 @@ impl Pair {
     }
 
     pub(super) fn carry_secret(&self) -> Result<()> {
-        let copy = self.site.operator.dir().with_file_name(SECRET);
-        fs::create_dir_all(&copy)?;
-        for file in fs::read_dir(self.home.operator.dir().join(SECRET))? {
-            let file = file?;
-            fs::copy(file.path(), copy.join(file.file_name()))?;
-        }
-        Ok(())
+        self.home.carry_secret(SECRET, &self.site, SECRET)
     }
 
     /// Waits until both sides give the site this state.
@@ -173,7 +167,7 @@ impl Pair {
 }
 
 impl Side {
-    fn prepare(name: &'static str, spec: Value) -> Result<Self> {
+    pub(super) fn prepare(name: &'static str, spec: Value) -> Result<Self> {
         Ok(Self {
             operator: Operator::prepare(&manifest(name, &spec))?,
             http: loopback(free_port()?),
@@ -183,7 +177,7 @@ impl Side {
         })
     }
 
-    fn run(&mut self, release: &Release) -> Result<()> {
+    pub(super) fn run(&mut self, release: &Release) -> Result<()> {
         let options = ["--http".to_owned(), self.http.to_string()];
         self.operator
             .run(&release.operator, &release.node, &options)
@@ -206,6 +200,24 @@ impl Side {
         self.generation += 1;
         self.operator.edit_text(&manifest(self.name, &self.spec))?;
         self.wait("the edit", |it| it["observedGeneration"] == self.generation)
+    }
+
+    /// Replaces the spec, which `zke` may have edited meanwhile.
+    pub(super) fn apply(&mut self, spec: Value) -> Result<()> {
+        let generation = self.status()?["observedGeneration"].as_u64();
+        self.generation = generation.context("the status has no generation")?;
+        self.edit(|it| *it = spec)
+    }
+
+    /// Copies one of its Secrets to a site, under the name `copy`.
+    pub(super) fn carry_secret(&self, name: &str, site: &Self, copy: &str) -> Result<()> {
+        let copy = site.operator.dir().with_file_name(copy);
+        fs::create_dir_all(&copy)?;
+        for file in fs::read_dir(self.operator.dir().join(name))? {
+            let file = file?;
+            fs::copy(file.path(), copy.join(file.file_name()))?;
+        }
+        Ok(())
     }
 
     /// Waits until the ensemble matches its spec, and returns its client addresses.

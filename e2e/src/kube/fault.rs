@@ -103,6 +103,16 @@ impl Faults {
         self.call("fault", &["plug", &node.to_string()])
     }
 
+    /// Suspends a node's kubelet. Its containers run on, also those of deleted pods.
+    pub fn stop_kubelet(self, node: u32) -> Result<()> {
+        self.call("fault", &["kubelet", &node.to_string(), "stop"])
+    }
+
+    /// Resumes a node's kubelet.
+    pub fn start_kubelet(self, node: u32) -> Result<()> {
+        self.call("fault", &["kubelet", &node.to_string(), "start"])
+    }
+
     /// Simulates a power failure: all processes of a node end at once, but its disk is kept.
     pub fn power_cut(self, node: u32) -> Result<()> {
         self.call("node", &["kill", &node.to_string()])

@@ -49,6 +49,8 @@ mod resize;
 mod rights;
 mod rollout;
 mod served;
+mod sessions;
+mod slips;
 mod smoke;
 mod soak;
 mod solr;

@@ -204,10 +204,10 @@ fn expect(callers: &[Caller<'_>], targets: &[String], case: &str, wanted: [&str;
 }
 
 /// Runs on all nodes until it is dropped.
-struct Enforcer;
+pub(crate) struct Enforcer;
 
 impl Enforcer {
-    fn start() -> Result<Self> {
+    pub(crate) fn start() -> Result<Self> {
         let started = Self;
         show(Command::new(script("enforcer")).arg("start"))?;
         Ok(started)

@@ -13,7 +13,7 @@ use e2e::kube::cluster::{Capability, Image};
 use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, KIND, Wanted};
 use e2e::kube::load::{Load, Plan};
-use e2e::kube::namespace::condition;
+use e2e::kube::namespace::{Namespace, condition, pod};
 use e2e::kube::operator::{NAME, NAMESPACE, Operator};
 use e2e::kube::pods::{self, Watch};
 use e2e::needs;
@@ -21,15 +21,25 @@ use e2e::releases;
 use e2e::report::{millis, say};
 use serde_json::json;
 
+use crate::policies::Enforcer;
+use crate::recover::zke;
 use crate::{Stage, clients};
 
 /// Time limit for a rollout. The operator waits about 40 s for the clients of each old member.
 const AT_REST: Duration = Duration::from_secs(600);
+/// Holds an ephemeral node for as long as its first session lasts.
+const HOLDER: &str = "
+import signal, sys
+from kazoo.client import KazooClient
+client = KazooClient(sys.argv[1], timeout=30)
+client.start(60)
+client.create('/held/by-', ephemeral=True, sequence=True, makepath=True)
+signal.pause()";
 
 #[test]
 fn helm_upgrades_a_running_ensemble_and_can_take_that_back() -> Result<()> {
     needs::long_on_cluster()?;
-    needs::cluster(&[Capability::LoadImages])?;
+    needs::cluster(&[Capability::LoadImages, Capability::RunOnNodes])?;
     needs::helm()?;
     let stage = Stage::set("helm upgrade from the last release", "from-last")?;
     let upgraded = upgrade(&stage, releases::LAST);
@@ -111,6 +121,9 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
     let load = Load::start(stage.namespace(), "load", &plan)?;
     let (began, connect) = (load.now_ms()?, ensemble.connect()?);
 
+    let _enforcer = Enforcer::start()?;
+    let others = [holder(&ensemble, "second")?, holder(&ensemble, "third")?];
+
     upgrade_chart(operator)?;
     wait_for_members(&ensemble, &new, 2)?;
     // Otherwise the rollout would end before the old operator is back.
@@ -142,11 +155,27 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
         "planned and other leader changes: {before:?}, then {after:?}"
     );
     ensure!(claims()? == claims_before, "the ensemble has other volumes");
+    let held = zke(&ensemble, &["ls", "/held"])?;
+    ensure!(held.lines().count() == 2, "a client elsewhere was cut off");
+    others.into_iter().try_for_each(Namespace::passed)?;
 
     let typo = ensemble.patch(&json!({"config": {"audit.enabled": "false"}}));
     ensure!(format!("{typo:?}").contains("did you mean"), "{typo:?}");
     ensemble.scale(2)?;
     wait_for_members(&ensemble, &new, 5)
+}
+
+/// Starts a client in a namespace of its own, which the manifest does not name.
+fn holder<'a>(ensemble: &Ensemble<'a>, name: &str) -> Result<Namespace<'a>> {
+    let namespace = Namespace::create(ensemble.namespace.cluster, name)?;
+    let image = namespace.cluster.image(Image::Kazoo)?;
+    namespace.apply(&pod(
+        "holder",
+        &image,
+        &["-c", HOLDER, &ensemble.connect()?],
+    ))?;
+    namespace.wait_pod_ready("holder")?;
+    Ok(namespace)
 }
 
 /// Reports what clients with the earlier release's `connect` notice of an upgrade. All must be at

@@ -270,6 +270,17 @@ impl Draft<'_> {
             Restore::Create(..) => self
                 .create(path, Some(Bytes::new()), CreateMode::Persistent)
                 .map(drop),
+            Restore::CreateWith(.., data, least) => {
+                self.create(path, data.clone(), CreateMode::Persistent)?;
+                let mut node = self.get(path).expect("it was just created");
+                node.version = *least;
+                self.put(
+                    path,
+                    Some(node),
+                    (*least > 0).then_some(EventType::NodeDataChanged),
+                );
+                Ok(())
+            }
             Restore::Data(data, least, _) => {
                 let mut node = node?;
                 (node.data, node.version) = (data.clone(), (node.version + 1).max(*least));

@@ -28,14 +28,17 @@ impl Check<'_> {
             Restore::Begin | Restore::EndSessions | Restore::End => Ok(Txn::Multi(Vec::new())),
             Restore::Delete => self.delete(path, -1),
             Restore::Create(acl, owner, above) => {
-                if path::parent(&path) != "/" {
-                    self.expect_acl(path::parent(&path), &above)?;
-                }
-                self.create_empty(
-                    path,
-                    acl,
-                    Owner::decode(owner, self.settings.extended_types),
-                )
+                self.create_below(&above, path, (acl, owner), Some(Bytes::new()))
+            }
+            Restore::CreateWith(acl, owner, above, data, 0) => {
+                self.create_below(&above, path, (acl, owner), data)
+            }
+            // Only a set can name a version.
+            Restore::CreateWith(acl, owner, above, data, version) => {
+                let create = Restore::Create(acl.clone(), owner, above);
+                let created = self.restore_step(path.clone(), create)?;
+                let set = self.restore_step(path, Restore::Data(data, version, acl))?;
+                Ok(Txn::Multi(vec![created, set]))
             }
             Restore::Data(data, version, acl) => {
                 self.expect_acl(&path, &acl)?;
@@ -69,19 +72,36 @@ impl Check<'_> {
         }
         self.pretend(parent, |stat| stat.cversion = next - 1)?;
         let child = path::join(parent, &format!("restore-{}", self.stamp.zxid));
-        let created = self.create_empty(child.clone(), node.acl, Owner::Nobody)?;
+        let created = self.create_as_stored(child.clone(), (node.acl, 0), Some(Bytes::new()))?;
         Ok(Txn::Multi(vec![created, self.delete(child, -1)?]))
     }
 
-    fn create_empty(&mut self, path: String, acl: AclList, owner: Owner) -> Result<Txn, ErrorCode> {
-        let (op, mode, ttl) = match owner {
+    fn create_below(
+        &mut self,
+        above: &AclList,
+        path: String,
+        stored: (AclList, i64),
+        data: Option<Bytes>,
+    ) -> Result<Txn, ErrorCode> {
+        if path::parent(&path) != "/" {
+            self.expect_acl(path::parent(&path), above)?;
+        }
+        self.create_as_stored(path, stored, data)
+    }
+
+    fn create_as_stored(
+        &mut self,
+        path: String,
+        (acl, owner): (AclList, i64),
+        data: Option<Bytes>,
+    ) -> Result<Txn, ErrorCode> {
+        let (op, mode, ttl) = match Owner::decode(owner, self.settings.extended_types) {
             Owner::Nobody => (OpCode::Create, CreateMode::Persistent, -1),
             Owner::Container => (OpCode::CreateContainer, CreateMode::Container, -1),
             Owner::Ttl(ms) => (OpCode::CreateTtl, CreateMode::PersistentTtl, ms),
             Owner::Session(_) => return Err(ErrorCode::BAD_ARGUMENTS),
         };
         self.take_as_stored(&acl);
-        let data = Some(Bytes::new());
         self.create(CreateRequest {
             op,
             path,

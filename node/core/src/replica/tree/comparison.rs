@@ -24,6 +24,8 @@ pub struct Comparison<'a> {
     floors: &'a Floors,
     /// True if no walk follows this one.
     is_only: bool,
+    /// True if walks follow until nothing differs, so that this one can save steps.
+    is_repeated: bool,
     /// The work that is left; the last comes first.
     visits: Vec<(String, Visit)>,
     /// The numbers of nodes that are deleted to be created again.
@@ -87,6 +89,7 @@ impl<'a> Comparison<'a> {
             prune: scope.prune,
             floors: scope.floors,
             is_only: false,
+            is_repeated: false,
             visits: vec![("/".into(), Visit::Compare)],
             replaced: Floors::default(),
             held: BTreeSet::new(),
@@ -101,6 +104,14 @@ impl<'a> Comparison<'a> {
     pub fn only(mut self) -> Self {
         self.is_only = true;
         self
+    }
+
+    /// Makes this the first of several walks.
+    pub(super) fn first(self) -> Self {
+        Self {
+            is_repeated: true,
+            ..self
+        }
     }
 
     /// Replaces the root of the scope.
@@ -227,11 +238,25 @@ impl<'a> Comparison<'a> {
         let floor = self.floors.get(path).max(self.replaced.get(path));
         let mut own = Vec::from_iter(now.is_none().then(|| self.creation(tree, path, wanted)));
         own.extend(steps(path, now, wanted, floor));
+        if self.is_repeated
+            && let [
+                Restore::Create(acl, owner, above),
+                Restore::Data(data, version, _),
+            ] = &own[..]
+        {
+            let (acl, above, data) = (acl.clone(), above.clone(), data.clone());
+            own = vec![Restore::CreateWith(acl, *owner, above, data, *version)];
+        }
         // The number cannot go back. With a higher one, no name is given twice.
         let (has, next) = (
             now.map_or(0, |it| it.persisted().cversion),
             wanted.persisted().cversion.max(floor.sequence.unwrap_or(0)),
         );
+        // Each child that is created counts, too. If one is not, the next walk sees that.
+        let has = match self.is_repeated && now.is_none() {
+            true => i32::try_from(wanted.num_children()).unwrap_or(0),
+            false => has,
+        };
         let last = Vec::from_iter((0..next).contains(&has).then_some(Restore::Sequence(next)));
         if path == "/" {
             self.visits.extend(

@@ -122,7 +122,11 @@ impl<'a> Restoration<'a> {
             State::Beginning => (State::Walking(0), Task::Begun),
             State::Walking(walks) if walks == 0 || self.still_differs(tree) && walks < WALKS => {
                 let walk = Comparison::within(self.wanted, self.scope);
-                self.walk = Some(if self.is_live { walk } else { walk.only() });
+                self.walk = Some(match (self.is_live, walks) {
+                    (true, 0) => walk.first(),
+                    (true, _) => walk,
+                    (false, _) => walk.only(),
+                });
                 (State::Walking(walks + 1), Task::Continue)
             }
             State::Walking(_) if self.scope.root == "/" => (State::Written, Task::Written),
@@ -186,6 +190,6 @@ impl<'a> Restoration<'a> {
     }
 }
 
-/// The first walk writes, and the second finds no difference. The others are for what clients
-/// change in between.
-const WALKS: usize = 4;
+/// The first walk writes, the second raises some sequence numbers, and the third finds no
+/// difference. The others are for what clients change in between.
+const WALKS: usize = 5;

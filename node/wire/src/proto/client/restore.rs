@@ -20,6 +20,9 @@ pub enum Restore {
     /// Creates an empty node with this ACL and this `ephemeralOwner`, which is no session. Its
     /// parent must be the root, or have the last ACL, which protects the name.
     Create(AclList, i64, AclList),
+    /// The same with this data and its version, in one transaction. A leader of 0.6.0 takes it for
+    /// `Create`, so only a walk that is repeated may use it.
+    CreateWith(AclList, i64, AclList, Option<Bytes>, i32),
     /// Sets the data and its version, if the node has this ACL. Otherwise a client that has created
     /// the node just before could read it.
     Data(Option<Bytes>, i32, AclList),
@@ -58,7 +61,12 @@ impl Jute for Restore {
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
         Ok(match input.read::<i32>()? {
             0 => Self::Delete,
-            1 => Self::Create(input.read()?, input.read()?, input.read()?),
+            1 => match (input.read()?, input.read()?, input.read()?, input.left()) {
+                (acl, owner, above, 0) => Self::Create(acl, owner, above),
+                (acl, owner, above, _) => {
+                    Self::CreateWith(acl, owner, above, input.read()?, input.read()?)
+                }
+            },
             2 => Self::Data(input.read()?, input.read()?, input.read()?),
             3 => Self::Acl(input.read()?, input.read()?, input.read()?, input.read()?),
             4 => Self::Sequence(input.read()?),
@@ -84,6 +92,11 @@ impl Jute for Restore {
         match self {
             Self::Delete => 0i32.write(out),
             Self::Create(acl, owner, above) => all((1, acl, owner, above), out),
+            Self::CreateWith(acl, owner, above, data, version) => {
+                all((1, acl, owner, above), out);
+                data.write(out);
+                version.write(out);
+            }
             Self::Data(data, version, acl) => all((2, data, version, acl), out),
             Self::Acl(acl, version, before, mzxid) => {
                 all((3, acl, version, before), out);

@@ -72,6 +72,8 @@ fn on_the_cluster_a_site_is_promoted_and_the_others_follow_it() -> Result<()> {
     terminal.shell("zke --context home -e demo create /back")?;
     terminal.until("zke --context eu -e demo get /back")?;
     site.wait_at_rest(CHANGE)?;
+    // The load reads the whole tree, without a login.
+    terminal.shell("zke --context eu -e demo --super --yes rm -r ${path%/*}")?;
     // What a member of the old home has, it has from the new one. Each lists other servers in
     // `/zookeeper/config`, so no two can be compared.
     load.finish(&home.addresses()?[..1])?;

@@ -162,6 +162,9 @@ impl Link {
             {
                 queue.refer(run, bytes)
             }
+            // It saves a follower that is behind no time, and would split what the log stands in
+            // for.
+            None if matches!(packet, Packet::Flushed(_)) && queue.lag() > allowed.in_memory => {}
             None => queue.write(|out| packet.encode(out)),
             Some((head, transaction, tail)) => {
                 queue.write(|out| out.extend_from_slice(&head));

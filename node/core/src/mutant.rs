@@ -90,6 +90,18 @@ mutants! {
     EpochPromiseForgotten,
     /// The acks of a disconnected follower still count.
     GoneFollowersAcks,
+    /// A follower commits early what is not on its own disk.
+    EarlyCommitBeforeFsync,
+    /// A leader announces what is not on its disk.
+    AnnouncedBeforeFsync,
+    /// A follower commits early though it is no quorum with its leader.
+    AnyFollowerCommitsEarly,
+    /// A leader synchronizes a learner before it has committed what it has announced.
+    EarlyCommitsAreTakenBack,
+    /// A leader asks for digests while a follower's tree may be ahead.
+    PollsIgnoreEarlyCommits,
+    /// An observer master passes on the COMMIT of what it has committed early.
+    ObserversHearCommitsTwice,
     /// A follower keeps transactions that its leader does not have.
     NoTruncation,
     /// A watch fires after the reply that shows the change.

@@ -70,7 +70,7 @@ impl Roles {
 
 fn is_routine(packet: &Packet) -> bool {
     match packet {
-        Packet::Commit(_) => true,
+        Packet::Commit(_) | Packet::Flushed(_) => true,
         Packet::Proposal(it) | Packet::Inform(it) => {
             it.data.len() <= limits::UNCOUNTED_BYTES && matches!(it.reconfig(), Ok(None))
         }

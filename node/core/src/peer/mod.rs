@@ -245,8 +245,21 @@ impl Roles {
             true => self.route_as_master(cx, input),
             false => self.route(cx, input),
         };
-        if let Err(leave) = outcome {
-            self.end_role(cx, leave, reason);
+        match outcome {
+            Ok(()) => self.commit_early(cx),
+            Err(leave) => self.end_role(cx, leave, reason),
+        }
+    }
+
+    /// Lets a follower commit what it knows to be on a quorum's disks. Its observers hear of that
+    /// as of any commit.
+    fn commit_early(&mut self, cx: &mut Context<'_>) {
+        while let Role::Following(learner) = &mut self.current
+            && let Some(zxid) = learner.commit_early(cx)
+        {
+            if let Some(master) = &mut self.observer_master {
+                master.pass_on(cx, &Packet::Commit(zxid));
+            }
         }
     }
 

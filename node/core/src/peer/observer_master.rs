@@ -87,8 +87,11 @@ impl Roles {
         link: LinkId,
         packet: Packet,
     ) -> Result<(), Leave> {
+        let applied = cx.core.history.applied();
+        let is_news = !matches!(packet, Packet::Commit(zxid) if zxid <= applied);
         let outcome = self.packet(cx, link, packet.clone());
         if let Some(master) = &mut self.observer_master
+            && (is_news || mutant!(ObserversHearCommitsTwice))
             && !matches!(outcome, Err(Leave::Halt(_)))
         {
             master.pass_on(cx, &packet);

@@ -76,9 +76,33 @@ inline commit(l) {
         :: else -> note(CommittedWrite, true)
         fi;
         s[l].committed = s[l].committed | OLDEST(l);
+        s[l].announced = s[l].announced & OUTSTANDING(l);
+        for (k : 0 .. SERVERS - 1) {
+            s[k].awaits = (s[k].leader == l -> s[k].awaits & OUTSTANDING(l) : s[k].awaits)
+        }
         s[l].acks_1 = 0;
         s[l].acks_2 = (OUTSTANDING(l) -> s[l].acks_2 : 0);
         judge_commit(l)
+    }
+}
+
+/*
+ * peer/zab/leader/early_commits.rs. The follower reads FLUSHED, and answers its client. Its ack
+ * arrives only with a later `catch_up`, or never.
+ */
+#define MAY_ANNOUNCE(l, i) \
+    (SERVES(l) && OUTSTANDING(l) && \
+     (HAS_PROPOSED(l) -> BUG == AnnouncedInReconfig && IS_MAJORITY(ONLY(l) | ONLY(i), OLD_VOTERS) : \
+                         IS_QUORUM(l, ONLY(l) | ONLY(i)) || BUG == AnyFollowerCommits))
+
+inline commit_early(i) {
+    d_step {
+        IS_ACTIVE(i) && !s[i].observes && MAY_ANNOUNCE(s[i].leader, i) ->
+        read_all(i);
+        LEADER_OF(i).announced = OUTSTANDING(s[i].leader);
+        printf("%d commits history %d early\n", i, s[i].log);
+        note(EarlyCommit, true);
+        judge_history(s[i].leader, s[i].log)
     }
 }
 

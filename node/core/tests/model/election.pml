@@ -72,6 +72,17 @@ inline forget_answers(l, i) {
     }
 }
 
+#define MAY_HAVE_FORGOTTEN(i, l) (s[i].observes && HAS(VOTERS(l), i) && BUG != EmptyDiskWaitsForNothing)
+#define REPEATED(i, l, counter) \
+    (!s[i].observes && s[i].current == s[l].accepted && (s[l].announced & s[i].log & ZXID(s[l].accepted, counter)) -> ONLY(i) : 0)
+
+/* peer/zab/leader/early_commits.rs. Here the repeated ack counts until the truncation. */
+inline settle_return(i, l) {
+    s[i].awaits = (BUG == ReturnWaitsForNothing -> 0 : s[l].announced & (MAY_HAVE_FORGOTTEN(i, l) -> s[l].log : s[i].log));
+    s[l].acks_1 = s[l].acks_1 | REPEATED(i, l, 1);
+    s[l].acks_2 = s[l].acks_2 | REPEATED(i, l, 2)
+}
+
 inline connect(i, l) {
     d_step {
         l < SERVERS && s[i].role == Looking && IS_LEADER(l) && !IS_BOUND(i, l) && !IS_REFUSED(i, l) ->
@@ -84,6 +95,7 @@ inline connect(i, l) {
         s[i].role = Connected;
         s[i].leader = l;
         s[i].observes = ONLY_OBSERVES(i);
+        settle_return(i, l);
         /* A promise counts once, and only from a whole history. */
         if
         :: s[l].role == Candidate && s[i].is_whole && s[i].accepted < s[l].accepted ->
@@ -155,7 +167,7 @@ inline establish(l) {
 #define KEEPS_ROLE(i) \
     (s[i].observes == ONLY_OBSERVES(i) && !(IS_VOTER(i) && s[i].accepted > LEADER_OF(i).accepted))
 
-#define GETS_HISTORY(i)     (s[i].role == Connected && LEADER_OF(i).role != Candidate)
+#define GETS_HISTORY(i)     (s[i].role == Connected && LEADER_OF(i).role != Candidate && !s[i].awaits)
 #define IS_TRUNCATED(i)     (CONTAINS(SENT_TO(i), s[i].log) || BUG == NoTruncation)
 
 /* It may drop even proposals of this leader that it has acknowledged. They come again. */
@@ -164,6 +176,12 @@ inline truncate(i) {
         GETS_HISTORY(i) && !CONTAINS(COMMITTED_BY(s[i].leader), s[i].log) && BUG != NoTruncation ->
         note(Truncation, !CONTAINS(LEADER_OF(i).log, s[i].log));
         s[i].log = s[i].log & COMMITTED_BY(s[i].leader);
+        if
+        :: BUG != OldAcksCount ->
+            LEADER_OF(i).acks_1 = LEADER_OF(i).acks_1 & ~ONLY(i);
+            LEADER_OF(i).acks_2 = LEADER_OF(i).acks_2 & ~ONLY(i)
+        :: else
+        fi;
         printf("%d truncates its history to %d\n", i, s[i].log)
     }
 }

@@ -93,6 +93,11 @@
 #define NoEpochFloor            14
 #define OldQuorumSuffices       15
 #define NoTruncation            16
+#define ReturnWaitsForNothing   17
+#define EmptyDiskWaitsForNothing 18
+#define AnnouncedInReconfig     19
+#define AnyFollowerCommits      20
+#define SyncPassesProposals     21
 
 #include "state.pml"
 #include "properties.pml"
@@ -168,6 +173,7 @@ proctype server() {
     :: propose_reconfig(me)
     :: catch_up(me)
     :: commit(me)
+    :: commit_early(me)
     :: hear_of_reconfig(me)
 
     :: ask_sync(me)

@@ -16,19 +16,20 @@ mtype = {
     :: else -> printf("violated: %e\n", property); assert(false) \
     fi
 
-short truth;                /* The longest history that any leader has committed. */
+short truth;                /* The longest history that any server has committed. */
 byte epochs;                /* One bit for each epoch that was established. */
 short sync_must_see;        /* `truth` when the open sync arrived. */
 
 #define IS_NEWEST(l) (epochs >> s[l].accepted <= 1)
 
 /* A deposed leader may still commit, on old acks. But only what its successors have, too. */
-inline judge_commit(l) {
-    if
-    :: IS_NEWEST(l) -> require(NoWriteIsLost, EXTENDS(s[l].committed, truth)); truth = s[l].committed
-    :: else -> require(NoWriteIsLost, EXTENDS(truth, s[l].committed))
+#define judge_history(l, history) \
+    if \
+    :: IS_NEWEST(l) -> require(NoWriteIsLost, EXTENDS(s[l].log, truth)); truth = truth | history \
+    :: else -> require(NoWriteIsLost, EXTENDS(truth, history)) \
     fi
-}
+
+#define judge_commit(l) judge_history(l, s[l].committed)
 
 /* ---- Witnesses ----
  *
@@ -49,6 +50,7 @@ inline judge_commit(l) {
 #define SuccessorLeads    1024      /* and is the next established leader. */
 #define AnsweredSync      2048      /* With a write that it had to show. */
 #define Promotion         4096      /* A standby leads, with a write that another one lacks. */
+#define EarlyCommit       8192
 
 short events;
 byte last_leader = NOBODY, leader_changes;

@@ -5,7 +5,7 @@
 inline ask(kind, whom) {
     question[kind].asked = whom;
     question[kind].confirmed = ONLY(whom);
-    question[kind].awaits = (kind == ADMISSION -> 0 : s[whom].log)
+    question[kind].awaits = (kind == ADMISSION || kind == SYNC && BUG == SyncPassesProposals -> 0 : s[whom].log)
 }
 
 /* member/leading.rs, answer_questions */
@@ -47,7 +47,8 @@ inline look(i) {
             :: s[k].role == Synced && LOST_DISK && WORDS && (lost == NOBODY || IS_RECOVERING) -> s[k].role = Stranded
             :: else -> s[k].role = Looking; s[k].leader = NOBODY
             fi;
-            s[k].observes = false
+            s[k].observes = false;
+            s[k].awaits = 0
         :: else
         fi
     }
@@ -60,7 +61,9 @@ inline look(i) {
     s[i].role = Looking;
     s[i].leader = NOBODY;
     s[i].observes = false;
+    s[i].awaits = 0;
     s[i].committed = 0;
+    s[i].announced = 0;
     s[i].backers = 0;
     s[i].acks_1 = 0;
     s[i].acks_2 = 0;

@@ -52,9 +52,11 @@ typedef Server {
     /* As a learner: peer/zab/learner/mod.rs */
     unsigned leader : 3 = NOBODY;
     bit observes;               /* Fixed for one connection. */
+    unsigned awaits : 12;       /* What its leader must commit before it sends the history. */
 
     /* As a leader: peer/zab/leader/mod.rs. An answer stays here when its sender has left. */
     unsigned committed : 12;
+    unsigned announced : 12;    /* The uncommitted proposals that a follower may have committed early. */
     unsigned backers : 5;       /* Candidate: who has promised. Opening: who has the history. */
     unsigned acks_1 : 5;        /* Who has acknowledged the first proposal of the epoch, */
     unsigned acks_2 : 5;        /* and the second. */

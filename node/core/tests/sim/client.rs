@@ -58,6 +58,8 @@ pub(crate) struct Client {
     /// True if its session was local when it last connected. Another server then says that it has
     /// expired, even during its upgrade.
     was_local: bool,
+    /// True if its session was alive when it connected. One that it has guessed may begin later.
+    was_alive: bool,
     since: u64,
     in_flight: VecDeque<Sent>,
     /// The time of the last answer.
@@ -296,6 +298,7 @@ impl World {
         client.connection = Some(id);
         client.since = now;
         client.was_local = client.session.is_some_and(|it| self.checkers.is_local(it));
+        client.was_alive = client.session.is_some_and(|it| self.checkers.must_live(it));
         let request = ConnectRequest {
             protocol_version: 0,
             last_zxid_seen: client.last_zxid,
@@ -425,7 +428,7 @@ impl World {
             if let Some(session) = client.session.filter(|_| !client.was_local) {
                 self.recorder.expired(session);
                 assert!(
-                    has_seen_loss || !self.checkers.must_live(session),
+                    has_seen_loss || !client.was_alive || !self.checkers.must_live(session),
                     "{session:?} is told that it has ended, and it has not"
                 );
             }

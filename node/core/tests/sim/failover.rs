@@ -76,10 +76,13 @@ fn story_in(setup: &Setup, servers: &[ServerId]) -> Story {
     world.ids().into_iter().for_each(|id| world.start(id));
     for (client, server) in servers.iter().enumerate() {
         world.clients[client].only = Some(*server);
+        world.clients[client].asks_ms = Some(3000);
     }
     let all_open = |w: &World| w.leader().is_some() && w.clients.iter().all(|c| c.is_open());
     assert!(world.run_until(3000, all_open), "nobody is served");
     assert_eq!(world.leader(), Some(ServerId(world.setup.voters)));
+    // A follower has answered before the others have its client's session, and a ping is underway.
+    world.run_for(5);
     world
 }
 
@@ -519,6 +522,8 @@ fn a_request_that_is_sent_twice_is_noticed() {
     let twice = world.last_forwarded.clone().unwrap();
     world.crash(LEADER);
     answered(&mut world);
+    let is_led = |w: &World| w.leader().is_some() && w.nodes[&ONE].serving;
+    assert!(within(&mut world, 1000, is_led));
     let leader = world.leader().unwrap();
     let links = world.ends.keys().filter(|end| end.0 == leader);
     let link = links

@@ -98,6 +98,7 @@ fn who_asks_for_a_session_before_it_begins_does_not_get_it() {
         settle(world);
         world.mood = Mood::Quiet;
         let leader = world.leader().unwrap();
+        world.run_for(50);
         let begin = |world: &mut World, client: usize, session| {
             world.leave(client, false);
             world.clients[client].rest(world.now + 1_000_000);

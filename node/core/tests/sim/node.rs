@@ -226,9 +226,9 @@ impl World {
         }
     }
 
-    /// Checks that what a leader has just committed is on the disks of a quorum.
+    /// Checks that what a leader or a follower is the first to commit is on the disks of a quorum.
     fn check_commits(&mut self, id: ServerId) {
-        if !self.nodes[&id].leads {
+        if !self.nodes[&id].leads && self.peer(id).state() != PeerState::Following {
             return;
         }
         let is_new = |zxid: &Zxid| Some(zxid) > self.checkers.zxids.last();

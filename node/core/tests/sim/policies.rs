@@ -23,8 +23,8 @@ const BOTH: ClientPolicy = ClientPolicy {
 #[test]
 fn clients_of_every_policy_get_their_due_under_faults() {
     let traced = crate::setting("SIM_TRACE").is_some();
-    let seeds = crate::seeds(0..depth::pick(depth::QUICK_CASES, 400));
-    let is_sample = seeds.end - seeds.start >= depth::QUICK_CASES;
+    let seeds = crate::seeds(0..depth::pick(4 * depth::QUICK_CASES, 400));
+    let is_sample = seeds.end - seeds.start >= 4 * depth::QUICK_CASES;
     let counts = run_all(seeds, None, |seed| run_with_policy(seed, traced));
     assert!(
         counts.read_only > 0 || !is_sample,

@@ -34,6 +34,12 @@ impl FeatureLevel {
         self >= Self(7)
     }
 
+    /// True if both sides know the packet FLUSHED.
+    #[must_use]
+    pub fn has_early_commits(self) -> bool {
+        self >= Self(7)
+    }
+
     /// True if the other side is one of our servers that is too old. It must not pass for
     /// Apache's, because it would use some extensions regardless.
     #[must_use]

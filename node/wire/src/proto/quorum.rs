@@ -118,6 +118,9 @@ pub enum Packet {
     Ack(Zxid),
     /// leader → follower: apply this proposal.
     Commit(Zxid),
+    /// leader → follower, only among our servers: my disk has everything up to here, and we two are
+    /// a quorum (docs/internals/guarantees.md#early-commits).
+    Flushed(Zxid),
     /// Both ways. The leader sends no sessions; the learner answers with those that were active.
     Ping {
         /// The leader's last proposed zxid, repeated in the answer.
@@ -247,6 +250,7 @@ pub mod kind {
     pub const ALIVE: i32 = 1001;
     pub const HEALTH: i32 = 1002;
     pub const IDENTITY: i32 = 1003;
+    pub const FLUSHED: i32 = 1004;
 }
 
 /// Sent in packets that have no zxid.
@@ -298,6 +302,7 @@ impl Packet {
             Self::Proposal(p) => plain(kind::PROPOSAL, p.zxid, Some(p.data.clone())),
             Self::Ack(zxid) => plain(kind::ACK, *zxid, None),
             Self::Commit(zxid) => plain(kind::COMMIT, *zxid, None),
+            Self::Flushed(zxid) => plain(kind::FLUSHED, *zxid, None),
             Self::Ping { zxid, sessions } => {
                 plain(kind::PING, *zxid, sessions.as_deref().map(sessions_data))
             }
@@ -369,6 +374,7 @@ impl Packet {
         match self {
             Self::Ack(zxid) => out.extend_from_slice(&bare(kind::ACK, *zxid)),
             Self::Commit(zxid) => out.extend_from_slice(&bare(kind::COMMIT, *zxid)),
+            Self::Flushed(zxid) => out.extend_from_slice(&bare(kind::FLUSHED, *zxid)),
             Self::Proposal(proposal) => write_proposal(kind::PROPOSAL, proposal, out),
             Self::Inform(proposal) => write_proposal(kind::INFORM, proposal, out),
             Self::Request(request) => {
@@ -405,6 +411,7 @@ impl Packet {
             kind::PROPOSAL => Self::Proposal(proposal(zxid, bytes)?),
             kind::ACK => Self::Ack(zxid),
             kind::COMMIT => Self::Commit(zxid),
+            kind::FLUSHED => Self::Flushed(zxid),
             kind::PING => Self::Ping {
                 zxid,
                 sessions: has_data.then(|| read_sessions(bytes)).transpose()?,

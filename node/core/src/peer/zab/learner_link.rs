@@ -65,12 +65,14 @@ pub(crate) struct LearnerLink {
     pub(crate) silent_at: Time,
     /// The last transaction that it had when it connected, if it has told that.
     pub(crate) last_txn: Option<TxnHeader>,
+    /// It gets no history before this is committed, which it may have committed early.
+    pub(crate) awaits_commit: Option<Zxid>,
     /// What is known of a DIFF from the log, while it is in the queue for snapshots.
     pub(crate) log_check: LogCheck,
     /// Since when it gets a snapshot, or a long DIFF instead. It cannot answer pings until it has
     /// loaded that.
     pub(crate) snapshot_since: Option<Time>,
-    /// The last proposal that it acknowledged before NEWLEADER.
+    /// The last proposal that it acknowledged before ACKEPOCH, or before NEWLEADER.
     pub(crate) early_ack: Option<Zxid>,
     /// On a follower with this ensemble's id: the generation of its disk.
     pub(crate) generation: Option<i64>,
@@ -113,6 +115,7 @@ impl LearnerLink {
             state,
             silent_at,
             last_txn: None,
+            awaits_commit: None,
             log_check: LogCheck::Due,
             snapshot_since: None,
             early_ack: None,

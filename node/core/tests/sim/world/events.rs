@@ -183,7 +183,7 @@ impl World {
         };
         let is_broadcast = matches!(
             packet,
-            Packet::Proposal(_) | Packet::Commit(_) | Packet::Inform(_)
+            Packet::Proposal(_) | Packet::Commit(_) | Packet::Flushed(_) | Packet::Inform(_)
         );
         let packet = (is_broadcast && (*node, *life, *link) == end).then(|| packet.clone())?;
         let due = self.events.get_mut(&self.now)?;

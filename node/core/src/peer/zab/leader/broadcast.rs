@@ -79,6 +79,7 @@ impl Leader {
                 }
             }
         }
+        self.settle(cx);
         if self.resigning_until.is_some() && self.outstanding() == 0 {
             return Err(Leave::Resign("handed over".into()));
         }

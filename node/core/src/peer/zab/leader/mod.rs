@@ -26,6 +26,7 @@ use crate::zxid::{Epoch, ServerId, Time, Zxid};
 mod admission;
 mod broadcast;
 mod dropping;
+mod early_commits;
 mod establish;
 mod repair;
 mod rounds;
@@ -71,6 +72,8 @@ pub(crate) struct Leader {
     /// True if its disk has made it hand over. That stays so if the disk recovers meanwhile.
     pub(crate) resigns_for_disk: bool,
     repairs: repair::Repairs,
+    /// The zxid of the last FLUSHED. A follower may have committed this much.
+    announced: Zxid,
 }
 
 impl Leader {
@@ -89,6 +92,7 @@ impl Leader {
             successor: None,
             resigns_for_disk: false,
             repairs: repair::Repairs::default(),
+            announced: Zxid::ZERO,
         };
         leader.advance(cx)?;
         Ok(leader)
@@ -372,7 +376,9 @@ impl Leader {
     pub(crate) fn flushed(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         if let Phase::Broadcast(proposals) = &mut self.phase {
             proposals.ack(cx.core.my_id, cx.core.history.flushed());
-            return self.commit(cx);
+            self.commit(cx)?;
+            self.announce_flush(cx);
+            return Ok(());
         }
         self.advance(cx)
     }
@@ -417,10 +423,8 @@ impl Leader {
             ));
         }
         let silent_at = cx.now.after(cx.core.timing.init_ms());
-        self.learners.insert(
-            link,
-            LearnerLink::new(info, observer, state, (cx.now, silent_at)),
-        );
+        let learner = LearnerLink::new(info, observer, state, (cx.now, silent_at));
+        self.learners.insert(link, learner);
         if let Some(identity) = info.identity.as_ref().filter(|_| !observer) {
             self.hear_of_seats(cx, link, identity)?;
         }
@@ -459,6 +463,7 @@ impl Leader {
             last_zxid,
             promised,
         };
+        self.settle_return(cx, link, last_zxid)?;
         if matches!(self.phase, Phase::Synchronization | Phase::Broadcast(_)) {
             self.synchronize_waiting(cx);
             return Ok(());
@@ -470,6 +475,10 @@ impl Leader {
         let Some(learner) = self.learners.get_mut(&link) else {
             return Ok(());
         };
+        if learner.state == LearnerState::AwaitingAckEpoch {
+            learner.early_ack = Some(zxid);
+            return Ok(());
+        }
         if learner.state == LearnerState::AwaitingNewLeaderAck {
             if mutant!(Zk4685) && zxid != cx.core.epochs.current.start() {
                 let why = format!("learner {} sent the ack of {zxid} first", learner.id);

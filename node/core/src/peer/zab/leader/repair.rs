@@ -31,6 +31,8 @@ use crate::zxid::{ServerId, Time, Zxid};
 #[derive(Debug, Default)]
 pub(super) struct Repairs {
     poll: Option<Poll>,
+    /// True while a poll waits until no follower's tree can be ahead of this one.
+    pub(super) is_wanted: bool,
     /// When each server was told to start over, and the transaction after which it differed.
     ordered: BTreeMap<ServerId, (Time, Zxid)>,
 }
@@ -153,13 +155,16 @@ impl Leader {
 
     /// The question follows the last commit on each connection, so all trees are at the same
     /// transaction when they get to it.
-    fn ask_for_digests(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn ask_for_digests(&mut self, cx: &mut Context<'_>) {
         let is_open = self
             .repairs
             .poll
             .as_ref()
             .is_some_and(|it| cx.now < it.until);
-        if is_open || !self.may_repair(cx.now, cx.core) {
+        let is_due = !is_open && self.may_repair(cx.now, cx.core);
+        let is_early = self.unsettled(cx.core).is_some() && !mutant!(PollsIgnoreEarlyCommits);
+        self.repairs.is_wanted = is_due && is_early;
+        if !is_due || is_early {
             return;
         }
         self.name_tie(cx);

@@ -18,6 +18,10 @@ impl Learner {
             }
             Packet::Proposal(proposal) => self.log(cx, proposal),
             Packet::Commit(zxid) => self.commit(cx, zxid),
+            Packet::Flushed(zxid) if self.is_broadcasting() && !self.observer => {
+                self.leader_flushed = zxid;
+                Ok(())
+            }
             Packet::Inform(proposal) => {
                 let zxid = proposal.zxid;
                 self.log(cx, proposal)?;
@@ -89,7 +93,8 @@ impl Learner {
             }
             return Ok(());
         }
-        if mutant!(ReplyBeforeCommit) && zxid <= cx.core.history.applied() {
+        let may_be_early = zxid <= self.leader_flushed || mutant!(ReplyBeforeCommit);
+        if may_be_early && zxid <= cx.core.history.applied() {
             return Ok(());
         }
         if cx.core.history.next_unapplied() != Some(zxid) {
@@ -102,6 +107,30 @@ impl Learner {
         self.apply(cx);
         self.note_commit(cx, zxid);
         Ok(())
+    }
+
+    /// Commits the next proposal if both this server and its leader have it on disk, and returns
+    /// its zxid. The leader's COMMIT still follows.
+    pub(crate) fn commit_early(&mut self, cx: &mut Context<'_>) -> Option<Zxid> {
+        let history = &cx.core.history;
+        if self.leader_flushed <= history.applied() || !self.is_broadcasting() {
+            return None;
+        }
+        let is_durable = |zxid| history.is_durable_to(zxid) || mutant!(EarlyCommitBeforeFsync);
+        let next = history.next_unapplied();
+        self.committed = next.filter(|it| *it <= self.leader_flushed && is_durable(*it))?;
+        self.apply(cx);
+        Some(self.committed)
+    }
+
+    /// Tells a leader that it returns to what is on its disk, because the last ack may be lost.
+    pub(super) fn repeat_ack(&self, cx: &mut Context<'_>) {
+        let (core, flushed) = (&cx.core, cx.core.history.flushed());
+        let has_epoch = core.epochs.current == self.epoch && !core.epochs.owes_current;
+        let counts = !self.observer && has_epoch && core.history.is_durable_to(flushed);
+        if counts && self.feature_level.has_early_commits() && flushed > self.epoch.start() {
+            self.send(Packet::Ack(flushed), cx.effects);
+        }
     }
 
     /// Leaders also send commits for a history that a quorum does not have yet, but never with

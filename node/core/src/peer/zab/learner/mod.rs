@@ -92,6 +92,8 @@ pub(crate) struct Learner {
     question: Question,
     /// The history is committed up to here, but perhaps not applied yet.
     committed: Zxid,
+    /// The leader has this on its disk, and is a quorum together with this server.
+    leader_flushed: Zxid,
     /// True if the leader has committed a transaction of its own epoch. That proves what UPTODATE
     /// will say.
     is_established: bool,
@@ -141,6 +143,7 @@ impl Learner {
             identity: identity::Exchange::default(),
             question: Question::None,
             committed: Zxid::ZERO,
+            leader_flushed: Zxid::ZERO,
             is_established: false,
             acked: Zxid::ZERO,
             stall: None,
@@ -310,6 +313,12 @@ impl Learner {
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Packet::Handover(successor) => {
                 cx.core.make_way_for(cx.now, successor);
+                // Its last vote as the leader may still be on its way, and would lure the
+                // successor.
+                if successor.is_some() {
+                    let until = cx.now.after(cx.core.timing.dial_pause_ms);
+                    cx.core.elections.refused = Some((self.leader, until));
+                }
                 let why = format!("{} hands over", self.leader_name());
                 Err(Leave::Look(LeaveCause::HandOver, why))
             }

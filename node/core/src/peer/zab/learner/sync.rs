@@ -208,6 +208,7 @@ impl Learner {
             false => last,
         };
         let last_txn = cx.core.history.txn_at(last_zxid);
+        self.repeat_ack(cx);
         self.send(
             Packet::AckEpoch {
                 last_zxid,

@@ -73,6 +73,12 @@ impl S3 {
         Ok(s3)
     }
 
+    /// The port on which it speaks S3.
+    #[must_use]
+    pub fn port(&self) -> u16 {
+        self.address.port()
+    }
+
     /// The URL of a folder in the bucket.
     #[must_use]
     pub fn url(&self, folder: &str) -> String {

@@ -49,6 +49,7 @@ pub(crate) fn shared_sessions(cx: &mut Rounds<'_>) -> Result<()> {
 /// The part `recipes`.
 pub(crate) fn recipes(cx: &mut Rounds<'_>) -> Result<()> {
     let cases = [
+        ("a lone writer", java("get", 100, 1, 1)),
         ("values of 200 kB, 10 % sets", java("large", 10, 1, 20)),
         (
             "a Curator lock with ten contenders",

@@ -11,7 +11,7 @@ use serde::Serialize;
 #[derive(Debug, Parser)]
 pub(crate) struct Args {
     /// Parts to run
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Part::value_variants().iter().copied().filter(|part| !matches!(part, Part::Trees | Part::Restart | Part::CatchUp)))]
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Part::value_variants().iter().copied().filter(|part| !matches!(part, Part::Trees | Part::Restart | Part::CatchUp | Part::Commands)))]
     pub(crate) parts: Vec<Part>,
     /// Run only cases whose name contains this text, or begins with it after `^`; may be repeated
     #[arg(long)]
@@ -139,6 +139,9 @@ pub(crate) enum Part {
     Observers,
     /// Backup, restore, `find` and `du` of a large tree, and the cost of shipping for writers
     Backup,
+    /// The commands of `zke` and of the AdminServer, near and 20 ms away, on a hundredth and a
+    /// tenth of `--nodes`. Needs root, and runs only if it is named
+    Commands,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]

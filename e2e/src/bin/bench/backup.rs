@@ -2,6 +2,7 @@
 //! S3 server shares their cores.
 
 use std::fs;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -40,13 +41,17 @@ pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
             |_| Ok([measure()?, vec![("a server's MiB", server_mib)]].concat()),
         );
     };
-    case("backup", &|| timed(&live, &["backup", "--to", &new_url()]));
+    case("backup", &|| {
+        timed(&live.command(&["backup", "--to", &new_url()])?)
+    });
     case("restore", &|| restore(args, &stored));
     for (source, zke) in [("ensemble", &live), ("backup", &stored)] {
         case(&format!("find in the {source}"), &|| {
-            timed(zke, &["find", "/"])
+            timed(&zke.command(&["find", "/"])?)
         });
-        case(&format!("du of the {source}"), &|| timed(zke, &["du", "/"]));
+        case(&format!("du of the {source}"), &|| {
+            timed(&zke.command(&["du", "/"])?)
+        });
     }
     cx.run(WRITES.name, &[System::Ours], |_| {
         shipping(args, &ensemble, &s3, &new_url())
@@ -58,10 +63,8 @@ pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
 fn restore(args: &Args, stored: &Zke) -> Result<Sample> {
     let mut new = Ensemble::prepare(&Spec::new(Kind::Ours, 1, 0).under(args.conditions))?;
     let (began, dir) = (Instant::now(), new.server(1).data_dir());
-    let mut sample = timed(
-        stored,
-        &["seed", "--token", "bench", "--into", &dir.to_string_lossy()],
-    )?;
+    let seed = ["seed", "--token", "bench", "--into", &dir.to_string_lossy()];
+    let mut sample = timed(&stored.command(&seed)?)?;
     new.start_all()?;
     sample.push(("s until it serves", began.elapsed().as_secs_f64()));
     let mut client = setup::connect(new.server(1).address())?;
@@ -111,16 +114,17 @@ fn shipping(args: &Args, ensemble: &Ensemble, s3: &S3, url: &str) -> Result<Samp
 }
 
 /// Runs a command under GNU time, which knows its peak of resident memory.
-fn timed(zke: &Zke, args: &[&str]) -> Result<Sample> {
-    let (zke, peak) = (zke.command(args)?, NamedTempFile::new()?);
-    let began = Instant::now();
+pub(crate) fn timed(command: &Command) -> Result<Sample> {
+    let (peak, began) = (NamedTempFile::new()?, Instant::now());
     let output = Command::new("time")
         .args(["--format=%M", "--output"])
-        .args([peak.path().as_os_str(), zke.get_program()])
-        .args(zke.get_args())
+        .args([peak.path().as_os_str(), command.get_program()])
+        .args(command.get_args())
+        .current_dir(command.get_current_dir().unwrap_or(Path::new(".")))
         .env_clear()
         .envs(
-            zke.get_envs()
+            command
+                .get_envs()
                 .filter_map(|(name, value)| Some((name, value?))),
         )
         .stdout(Stdio::null())

@@ -10,6 +10,7 @@ mod speed;
 
 mod applications;
 mod backup;
+mod commands;
 mod crowd;
 mod keys;
 mod loads;
@@ -46,7 +47,7 @@ fn main() -> Result<()> {
     if let Some(first) = args.first_session {
         return sessions::run(&args, first);
     }
-    if args.conditions == Conditions::LOOPBACK {
+    if args.conditions == Conditions::LOOPBACK && !args.parts.contains(&Part::Commands) {
         return run(&args);
     }
     provide(&args)?;
@@ -60,7 +61,11 @@ fn provide(args: &Args) -> Result<()> {
     Kind::Ours.provide()?;
     tools::curator_class_path()?;
     tools::apache_release(tools::APACHE_NEWEST)?;
-    if args.parts.contains(&Part::Backup) {
+    if args.parts.contains(&Part::Commands) {
+        commands::FAR.provide()?;
+    }
+    if args.parts.contains(&Part::Backup) || args.parts.contains(&Part::Commands) {
+        tools::zke()?;
         tools::need("time", "time")?;
         tools::packaged("weed")?;
     }
@@ -105,6 +110,7 @@ fn run(args: &Args) -> Result<()> {
             Part::Sessions => cx.fresh("new sessions, 60 at a time", loads::new_sessions),
             Part::Observers => observers::table(&mut cx),
             Part::Backup => backup::table(&mut cx)?,
+            Part::Commands => commands::table(&mut cx)?,
         }
         print!("{}", results.markdown(part));
         if let Some(file) = &args.json {

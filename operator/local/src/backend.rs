@@ -28,7 +28,9 @@ use operator_reconcile::observed::query::{Report, ask};
 use operator_reconcile::observed::recovery::Disk;
 use operator_reconcile::observed::source::ask_source;
 use operator_reconcile::observed::standby::mark_in;
-use operator_reconcile::observed::{Instance, Member, Observed, Outgoing, PodFacts, State};
+use operator_reconcile::observed::{
+    Instance, Member, Observed, Outgoing, PodFacts, State, Trouble, TroubleKind,
+};
 use operator_reconcile::reconfigure::{Change, reconfigure};
 use operator_reconcile::shed;
 use ports::Blocks;
@@ -214,6 +216,11 @@ impl LocalBackend {
                 let words =
                     words.map_or(String::new(), |words| format!("; last log line: {words}"));
                 self.notes.push(format!("member {id} died ({exit}){words}"));
+                // Only a server that has given up has said why.
+                member.trouble = exit.code().map(|_| Trouble {
+                    kind: TroubleKind::Crash,
+                    words: format!("its process has ended ({exit}){words}"),
+                });
             }
         }
     }
@@ -403,11 +410,16 @@ impl LocalBackend {
                 .is_some_and(|it| it.state != State::NotServing);
             let zoo_cfg = files.get(id).filter(|_| serves);
             let is_outgoing = self.dir.member(*id).path().join(REPLACE_FILE).exists();
+            let instance = member.process.instance(record.started);
             let member = Member {
                 retired: record.retired,
                 replaced: record.retired && is_outgoing,
                 outgoing: is_outgoing.then_some(Outgoing::Requested),
-                instance: member.process.instance(record.started),
+                instance,
+                trouble: member
+                    .trouble
+                    .clone()
+                    .filter(|_| instance == Instance::Failed),
                 template_hash: record.template_hash.clone(),
                 stages: vec![member.stage],
                 stale_file: zoo_cfg.is_some_and(|file| {

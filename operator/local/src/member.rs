@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::folders::MemberRecord;
 use crate::process::Process;
 use operator_model::stage::TlsStage;
-use operator_reconcile::observed::State;
+use operator_reconcile::observed::{State, Trouble};
 
 #[derive(Debug)]
 pub(crate) struct LocalMember {
@@ -13,6 +13,8 @@ pub(crate) struct LocalMember {
     pub(crate) process: Process,
     /// The stage of TLS that its process was started with.
     pub(crate) stage: TlsStage,
+    /// How its process has died, until it serves again.
+    pub(crate) trouble: Option<Trouble>,
     /// When it last reported that it serves.
     served: Option<Instant>,
 }
@@ -23,6 +25,7 @@ impl LocalMember {
             record,
             process: Process::default(),
             stage: TlsStage::default(),
+            trouble: None,
             served: None,
         }
     }
@@ -35,7 +38,7 @@ impl LocalMember {
                 Some(self.served.is_some_and(lately))
             }
             Some(State::Leader | State::Follower | State::Observer | State::Unconfirmed) => {
-                self.served = Some(Instant::now());
+                (self.served, self.trouble) = (Some(Instant::now()), None);
                 None
             }
             None => None,

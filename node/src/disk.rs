@@ -21,6 +21,7 @@ use crate::inbox::{Message, Report};
 use crate::shared::Shared;
 use crate::storage::dirs::DataDirs;
 use crate::storage::epoch::{self, EpochFiles};
+use crate::storage::files::FileSystem;
 use crate::storage::identity::IdentityFile;
 use crate::storage::log_writer::{DiskState, LogEvent, LogStats, LogWriter};
 use crate::storage::marks::Marks;
@@ -63,6 +64,21 @@ pub(crate) fn refuse_unknown_kinds(replica: &Replica) -> anyhow::Result<()> {
         !owners.any(|it| is_ttl(it) && !replica.sessions().contains_key(&it)),
         "the data has nodes with a TTL. Set extendedTypesEnabled=true in zoo.cfg: Apache's server may have had it as an option of Java"
     );
+    Ok(())
+}
+
+pub(crate) fn refuse_weak_file_systems(
+    files: &dyn FileSystem,
+    options: &StoreOptions,
+) -> anyhow::Result<()> {
+    for dir in [&options.data_dir, &options.data_log_dir] {
+        if let Some(weakness) = files.weakness(dir) {
+            anyhow::bail!(
+                "the file system of {} {weakness}. Use a local disk, or accept that with trustAnyFileSystem=true in zoo.cfg",
+                dir.display()
+            );
+        }
+    }
     Ok(())
 }
 

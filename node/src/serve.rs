@@ -419,6 +419,9 @@ impl Start {
         options.tree.memory = budget.total;
         let opened = store::open(files, &options)?;
         disk::refuse_unknown_kinds(&opened.replica)?;
+        if !config.storage.is_any_file_system_trusted {
+            disk::refuse_weak_file_systems(files.as_ref(), &options)?;
+        }
         let peer = Recovered {
             accepted_epoch: opened.epochs.epochs().accepted,
             current_epoch: opened.epochs.epochs().current,

@@ -479,6 +479,7 @@ keys! {
     "txnLogSizeLimitInKb", "-1", "KiB", Number(-1, LONG / 1024), Used, "The size at which a new log file begins; 0 or less means 60 MiB, or no limit if `snapCount` is set.";
     "commitLogCount", "500", "transactions", Number(1, INT), Used, "How many committed transactions are kept in memory to synchronise learners.";
     "snapshotSizeFactor", "0.33", "", Decimal, Used, "The most log that a learner gets instead of a snapshot, as a fraction of the snapshot's size; 0 or less means none.  Unless this is set, it gets up to 64 MiB or the snapshot's size, because a snapshot replaces its older logs.";
+    "trustAnyFileSystem", "false", "", TrueFalse, Used, "If true, the server also starts on a file system without locks or without flushes of directories, where it can lose acknowledged writes. Apache's server does not know this key.";
     "forceSync", "yes", "", YesNo, Used, "If yes, a transaction is on disk before it is acknowledged. \"no\" can lose acknowledged writes.";
     "fsync.warningthresholdms", "1000", "milliseconds", Number(0, INT), Used, "How long a flush of the log may take before there is a warning.";
     "slowWriteThresholdMs", "500", "milliseconds", Number(0, INT), Used, "How long a write may take before the server logs [where its time went](server.md#slow-writes).";

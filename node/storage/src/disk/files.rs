@@ -69,6 +69,10 @@ pub trait FileSystem: Debug + Send + Sync {
     fn canonical(&self, path: &Path) -> io::Result<PathBuf>;
     /// Locks a directory against other processes, by a file in it.
     fn lock(&self, path: &Path) -> Result<Lock, StorageError>;
+    /// What the file system of a locked directory lacks for keeping data safe, if anything.
+    fn weakness(&self, _dir: &Path) -> Option<&'static str> {
+        None
+    }
     /// A number that a file keeps for life, and that no copy of it has.
     fn birth(&self, path: &Path) -> io::Result<u64>;
     /// Sets the times of a file to the present, if this file system has times.

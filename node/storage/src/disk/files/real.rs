@@ -1,13 +1,11 @@
 //! The file operations on this machine's disks.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use parking_lot::Mutex;
 use rustix::fs::{
     AtFlags, CWD, FallocateFlags, Timespec, Timestamps, UTIME_NOW, fallocate, utimensat,
 };
@@ -15,6 +13,7 @@ use rustix::io::Errno;
 
 use super::{DiskFile, FileSystem, Lock, Open, parent};
 use crate::StorageError;
+use crate::disk::dirs::LOCK_FILE;
 use crate::disk::watchdog;
 
 /// The files of this machine.
@@ -118,14 +117,22 @@ impl FileSystem for RealFiles {
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         match DiskFile::sync_all(&File::open(dir)?) {
-            Err(error) if is_unsupported(&error) => {
-                static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
-                if WARNED.lock().insert(dir.to_owned()) {
-                    tracing::warn!(dir = %dir.display(), %error, "this file system cannot flush a directory: going on without that. A power failure may lose new files, with acknowledged writes; use a local disk for data that matters");
-                }
-                Ok(())
-            }
+            Err(error) if is_unsupported(&error) => Ok(()),
             flushed => flushed,
+        }
+    }
+
+    fn weakness(&self, dir: &Path) -> Option<&'static str> {
+        let flushed = File::open(dir).and_then(|it| it.sync_all());
+        let locked = File::open(dir.join(LOCK_FILE)).map(|it| it.try_lock_shared());
+        match (flushed, locked) {
+            (Err(error), _) if is_unsupported(&error) => {
+                Some("cannot flush a directory, so a power failure may lose acknowledged writes")
+            }
+            (_, Ok(Err(TryLockError::Error(error)))) if is_unsupported(&error) => {
+                Some("has no locks, so a second server could damage the data")
+            }
+            _ => None,
         }
     }
 
@@ -175,13 +182,8 @@ impl FileSystem for RealFiles {
             let file = file.map_err(StorageError::io("lock", path))?;
             match file.try_lock() {
                 Ok(()) => Ok(file),
-                Err(TryLockError::Error(error)) if is_unsupported(&error) => {
-                    // Some file systems lock files, but no directories.
-                    if !file.metadata().is_ok_and(|it| it.is_dir()) {
-                        tracing::warn!(dir = %dir.display(), %error, "this file system has no locks: going on without one. See to it that no second server uses this directory, because that would damage the data");
-                    }
-                    Ok(file)
-                }
+                // Some file systems lock files, but no directories. `weakness` tells the others.
+                Err(TryLockError::Error(error)) if is_unsupported(&error) => Ok(file),
                 Err(TryLockError::WouldBlock) => Err(StorageError::Locked {
                     dir: dir.to_owned(),
                     lock: path.to_owned(),
@@ -318,5 +320,16 @@ mod tests {
                 );
             }
         }
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod weakness {
+    use super::*;
+
+    #[test]
+    fn a_file_system_that_cannot_flush_a_directory_is_named() {
+        assert!(RealFiles.weakness(Path::new("/proc")).is_some());
+        assert_eq!(RealFiles.weakness(&std::env::temp_dir()), None);
     }
 }

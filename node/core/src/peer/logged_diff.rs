@@ -6,7 +6,7 @@
 
 use crate::proto::quorum::{Packet, Proposal};
 use crate::proto::txn::TxnHeader;
-use crate::zxid::Zxid;
+use crate::zxid::{Epoch, Zxid};
 
 /// The transactions that a learner lacks; see the module.
 #[derive(Clone, Debug)]
@@ -15,9 +15,9 @@ pub struct LoggedDiff {
     pub(crate) after: TxnHeader,
     /// The last transaction that must be read from the log.
     pub(crate) logged: Zxid,
-    /// The last transaction before the epoch of `logged`. The log alone does not show if the end of
-    /// an epoch is missing.
-    pub(crate) epoch_end: Zxid,
+    /// Some epochs, each with the last transaction before it. The log alone does not show if the
+    /// end of an epoch is missing.
+    pub(crate) origins: Vec<(Epoch, Zxid)>,
     /// The committed transactions after that one.
     pub(crate) recent: Vec<Proposal>,
     pub(crate) is_streamed: bool,
@@ -62,8 +62,9 @@ impl LoggedDiff {
         while last != self.logged {
             let next = log.next()?;
             bytes += next.data.len();
+            let epoch = next.zxid.epoch();
             let is_next = next.zxid.follows(last)
-                && (next.zxid.epoch() == last.epoch() || last == self.epoch_end);
+                && (epoch == last.epoch() || self.origins.contains(&(epoch, last)));
             if !is_next || next.zxid > self.logged || bytes > max_bytes {
                 return None;
             }
@@ -79,7 +80,7 @@ impl LoggedDiff {
 mod tests {
     use super::*;
     use crate::proto::txn::{Txn, TxnEntry};
-    use crate::zxid::{Epoch, SessionId};
+    use crate::zxid::SessionId;
 
     fn entry(counter: u32, time: i64) -> TxnEntry {
         let zxid = Zxid::new(Epoch(1), counter);
@@ -98,7 +99,7 @@ mod tests {
             is_streamed: false,
             after: entry(2, learners_time).header,
             logged: Zxid::new(Epoch(1), 4),
-            epoch_end: Zxid::ZERO,
+            origins: Vec::new(),
             recent: vec![proposal(5)],
         };
         let (log, mut packets) = (log.iter().copied().map(proposal), Vec::new());
@@ -132,7 +133,7 @@ mod tests {
                 is_streamed: false,
                 after: entry(2, 100).header,
                 logged: zxid,
-                epoch_end: Zxid::new(Epoch(1), 4),
+                origins: vec![(Epoch(2), Zxid::new(Epoch(1), 4))],
                 recent: Vec::new(),
             };
             let log = (2..=last).map(proposal).chain([Proposal {

@@ -39,9 +39,7 @@ pub(crate) struct History {
     bytes: usize,
     keep_count: usize,
     pub(crate) keep_bytes: usize,
-    /// This process has logged everything after this zxid. Older parts of the log may have gaps
-    /// that nobody can see, for example if a snapshot was ahead of the log when the power failed,
-    /// and the next record has a new epoch.
+    /// The log is of no use before this zxid, because a snapshot has replaced it.
     logged_since: Zxid,
     /// The last transaction before the epoch of `base`, if that was an entry.
     epoch_end: Zxid,
@@ -66,7 +64,7 @@ impl History {
             bytes,
             keep_count: KEEP_COUNT,
             keep_bytes: limits::COMMITTED_LOG_BYTES,
-            logged_since: last,
+            logged_since: Zxid::ZERO,
             epoch_end: Zxid::ZERO,
             last,
             applied: last,
@@ -206,7 +204,7 @@ impl History {
         (is_logged && self.is_durable_to(self.base)).then(|| LoggedDiff {
             after,
             logged: self.base,
-            epoch_end: self.epoch_end,
+            origins: vec![(self.base.epoch(), self.epoch_end)],
             is_streamed: false,
             recent: recent.cloned().collect(),
         })

@@ -241,10 +241,11 @@ pub(crate) fn logged_diff(
         .last_txn
         .filter(|txn| txn.zxid == last_zxid && !core.options.forces_snapshots)?;
     let has_writes = core.history.applied() > core.epochs.current.start();
-    Some(Box::new(LoggedDiff {
-        is_streamed: learner.feature_level.is_extended() && has_writes,
-        ..core.history.logged_diff(last_txn)?
-    }))
+    let mut diff = core.history.logged_diff(last_txn)?;
+    diff.is_streamed = learner.feature_level.is_extended() && has_writes;
+    let lineage = core.identities.own.lineage.iter();
+    diff.origins.extend(lineage.map(|it| (it.epoch, it.from)));
+    Some(Box::new(diff))
 }
 
 #[cfg(test)]

@@ -102,7 +102,8 @@ fn every_promise_is_kept_whatever_is_asked() {
     let default = 0..depth::pick(depth::QUICK_CASES, 400);
     run_all(seeds(default), crate::time_limit(), |seed| {
         let scenario = Scenario::of(seed, None);
-        run_seed(seed, &scenario.setup, false, |world| {
+        let traced = crate::setting("SIM_TRACE").is_some();
+        run_seed(seed, &scenario.setup, traced, |world| {
             let ids = world.ids();
             ids.iter().for_each(|id| world.start(*id));
             for _ in 0..20 {

@@ -219,7 +219,16 @@ pub(crate) fn heal(world: &mut World) {
 pub(crate) fn has_lost_its_quorum(world: &World) -> bool {
     // A disk does not record that another one has taken its seat.
     let has_seat = |id| !world.is_up(id) || world.peer(id).history_state() == HistoryState::Whole;
-    let votes = |id| world.nodes.get(&id).is_some_and(|node| node.disk.votes()) && has_seat(id);
+    // Rot may have taken the note that says whose data it has.
+    let ensemble = |id| world.is_up(id).then(|| world.peer(id).identity().ensemble);
+    let is_settled = world
+        .ids()
+        .into_iter()
+        .filter_map(ensemble)
+        .any(|it| it.is_settled);
+    let has_id = |id| !is_settled || ensemble(id).is_none_or(|it| it.number != 0);
+    let is_intact = |id| world.nodes.get(&id).is_some_and(|node| node.disk.votes());
+    let votes = |id| is_intact(id) && has_seat(id) && has_id(id);
     let voters = world.nodes.values().filter(|node| node.disk.votes());
     let mut members = voters.filter_map(|node| node.member());
     members.any(|member| !member.peer().configs().is_quorum(votes))

@@ -60,10 +60,12 @@ impl Driver {
                 zxid,
                 rest,
                 compare_after,
+                shared,
                 is_fuzzy,
             } => {
                 self.keep_copy(link, is_fuzzy);
-                self.install(link, zxid, rest, compare_after).await?;
+                self.install(link, zxid, rest, (compare_after, shared))
+                    .await?;
             }
             Effect::KeepData => self.keep_data().await?,
             Effect::SaveAcceptedEpoch(epoch) => {

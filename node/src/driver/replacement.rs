@@ -52,12 +52,12 @@ impl Driver {
         link: LinkId,
         zxid: Zxid,
         rest: Vec<Proposal>,
-        compare_after: Option<Vec<Proposal>>,
+        (compare_after, common): (Option<Vec<Proposal>>, Zxid),
     ) -> anyhow::Result<()> {
         let compare_after = compare_after.filter(|_| self.shared.tree_options.digest);
         let mut received = self.links.take_snapshot(link)?;
         if let Some(unapplied) = compare_after {
-            received = self.compare(received, &unapplied, &rest).await?;
+            received = self.compare(received, common, &unapplied, &rest).await?;
         }
         let snapshot = self.load(received).await?;
         self.shared
@@ -69,6 +69,7 @@ impl Driver {
     async fn compare(
         &mut self,
         received: Received,
+        common: Zxid,
         unapplied: &[Proposal],
         rest: &[Proposal],
     ) -> anyhow::Result<Received> {
@@ -81,7 +82,7 @@ impl Driver {
         self.wait_for(move || {
             let (old, received) = inputs.as_mut().context(ONCE)?;
             old.replay(&std::mem::take(&mut unapplied));
-            if let Some(path) = disputed_node(old, received, &rest)? {
+            if let Some(path) = disputed_node(old, common, received, &rest)? {
                 keep(&shared, dir.as_ref(), old, &path)?;
             }
             Ok(inputs.take().context(ONCE)?.1)
@@ -106,10 +107,11 @@ impl Driver {
 
 fn disputed_node(
     old: &Replica,
+    common: Zxid,
     received: &mut Received,
     rest: &[TxnEntry],
 ) -> anyhow::Result<Option<String>> {
-    let mut dispute = Dispute::new(old.tree());
+    let mut dispute = Dispute::new(old.tree()).sharing(common);
     match received {
         Received::Loaded(snapshot, _) => dispute.feed_tree(&snapshot.tree),
         Received::Spooled(spool, _) => spool.compare(&mut dispute).map_err(unreadable)?,

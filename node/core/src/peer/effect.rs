@@ -333,6 +333,8 @@ pub enum Effect {
         /// If the old tree is to be compared with the snapshot first: the transactions that only
         /// the log has so far. They go with the log, so they count as part of that tree.
         compare_after: Option<Vec<Proposal>>,
+        /// Up to here, the old history is known to be that of the snapshot.
+        shared: Zxid,
         /// True if the snapshot may hold parts of later transactions, as Apache's do.
         is_fuzzy: bool,
     },

@@ -43,6 +43,14 @@ fn only_two_results_of_one_transaction_are_a_dispute() {
 }
 
 #[test]
+fn a_delete_that_both_histories_have_explains_no_name() {
+    let (ours, theirs) = (played("+a:x +b:x -a:").0, played("+a:x +c:x -a: +d:x").0);
+    let mut dispute = Dispute::new(ours.tree()).sharing(ours.last_zxid());
+    dispute.feed_tree(theirs.tree());
+    assert_eq!(dispute.finish(&[]).as_deref(), Some("/p/c"));
+}
+
+#[test]
 fn the_only_node_of_a_tree_can_be_in_dispute() {
     let [ours, theirs] = ["/a", "/c"].map(|path| {
         let mut world = World::new();

@@ -4,7 +4,7 @@ use node_core::proto::quorum::Proposal;
 use node_core::proto::txn::TxnEntry;
 use node_core::replica::Replica;
 use node_core::replica::tree::Dispute;
-use node_core::zxid::ServerId;
+use node_core::zxid::{ServerId, Zxid};
 
 use crate::damage::{is_right, is_wrong};
 use crate::disk::Tree;
@@ -18,12 +18,12 @@ impl World {
         id: ServerId,
         mut new: Tree,
         rest: Vec<Proposal>,
-        compare_after: Option<Vec<Proposal>>,
+        (compare_after, shared): (Option<Vec<Proposal>>, Zxid),
     ) {
         let old = &mut self.nodes.get_mut(&id).unwrap().tree.replica;
         let disputed = compare_after.and_then(|unapplied| {
             old.replay(&decoded(&unapplied));
-            let mut dispute = Dispute::new(old.tree());
+            let mut dispute = Dispute::new(old.tree()).sharing(shared);
             dispute.feed_tree(new.replica.tree());
             dispute.finish(&decoded(&rest))
         });

@@ -17,12 +17,13 @@ impl World {
                 zxid,
                 rest,
                 compare_after,
+                shared,
                 ..
             } => {
                 node.has_copied = true;
                 let tree = node.received.remove(&link).unwrap();
                 assert_eq!(tree.replica.last_zxid(), zxid);
-                self.install(id, tree, rest, compare_after);
+                self.install(id, tree, rest, (compare_after, shared));
             }
             Effect::KeepData => {
                 let opened = node.disk.open_anew();

@@ -32,7 +32,8 @@ struct Findings<'a> {
     /// Our last create or delete. The tree's last zxid would not do: it may be the start of an
     /// epoch that was never established.
     our_last: Zxid,
-    /// The leader's last create or delete up to there. Both histories have it, and all before it.
+    /// Both histories have this and all before it: at least the leader's last create or delete up
+    /// to there.
     shared: Zxid,
     /// True once both trees have a node from the same transaction. In another ensemble's history,
     /// the same zxids mean nothing.
@@ -76,6 +77,14 @@ impl<'a> Dispute<'a> {
                 changed: None,
             },
         }
+    }
+
+    /// Notes that both histories are known to agree up to `zxid`, which the snapshot includes. Its
+    /// nodes alone do not show a delete that later changes to the siblings have covered.
+    #[must_use]
+    pub fn sharing(mut self, zxid: Zxid) -> Self {
+        self.findings.shared = zxid;
+        self
     }
 
     /// Takes the next piece of the snapshot's body.

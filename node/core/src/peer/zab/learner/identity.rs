@@ -100,6 +100,19 @@ impl Learner {
             && !self.observer
     }
 
+    /// The end of what this server's history is known to share with the leader's. The lineage tells
+    /// where the leader's has left this server's last epoch.
+    pub(super) fn shared_end(&self, core: &PeerCore) -> Zxid {
+        let last = core.history.last();
+        let offered = self.identity.offered.iter().filter(|_| self.is_kin(core));
+        let mut lineage = offered.flat_map(|it| &it.lineage);
+        let next = lineage.find(|it| it.epoch > last.epoch());
+        let left_at = next
+            .map(|it| it.from)
+            .filter(|it| it.epoch() == last.epoch());
+        left_at.unwrap_or_default().min(last)
+    }
+
     /// A committed transaction of this server that the leader lacks. The two share no more than
     /// `shared`.
     pub(super) fn missing_commit(&self, core: &PeerCore, shared: Zxid) -> Option<Zxid> {

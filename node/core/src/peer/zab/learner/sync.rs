@@ -83,6 +83,7 @@ impl Learner {
             zxid,
             rest,
             compare_after,
+            shared: self.shared_end(cx.core).min(zxid),
             is_fuzzy,
         });
         if cx.core.keeps_disk {

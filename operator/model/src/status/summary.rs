@@ -97,6 +97,11 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
             holds(QUORUM_IN_ONE_ZONE).filter(|it| it.reason != TOO_FEW_ZONES),
             Health::Warning,
         ),
+        // A site can be scaled to no members.
+        (
+            holds("Ready").filter(|_| status.members.is_empty()),
+            Health::Suspended,
+        ),
         (holds("Ready"), Health::Healthy),
     ];
     let Some((first, health)) = by_urgency

@@ -261,6 +261,7 @@ known:
 - syncLimit
 - tcpKeepAlive
 - tickTime
+- trustAnyFileSystem
 - txnLogSizeLimitInKb
 - watchEventLimit
 - watchManagerName

@@ -9,6 +9,7 @@ use node_core::peer::effect::{Effect, LinkId, RoleInfo};
 use node_core::peer::{HOME, Peer};
 
 use node_core::limits;
+use node_core::proto::election::Notification;
 use node_core::proto::quorum::Packet;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{ServerId, Zxid};
@@ -30,9 +31,7 @@ use crate::storage::{StorageError, store};
 impl Driver {
     pub(super) async fn effect(&mut self, effect: Effect) -> anyhow::Result<()> {
         match effect {
-            Effect::Notify { to, notification } => {
-                self.elect(ElectionCommand::Send(to, notification));
-            }
+            Effect::Notify { to, notification } => self.notify(to, notification),
             Effect::Probe(to) => self.elect(ElectionCommand::Probe(to)),
             Effect::Dial { leader: HOME, link } => {
                 tokio::spawn(calls::dial(link, self.shared.clone(), self.report.clone()));
@@ -98,6 +97,10 @@ impl Driver {
             Effect::Halt(line) => return Err(anyhow!("a rule of the protocol is broken: {line}")),
         }
         Ok(())
+    }
+
+    fn notify(&mut self, to: ServerId, vote: Notification) {
+        self.elect(ElectionCommand::Send(to, vote));
     }
 
     async fn forget_next_config(&mut self) -> anyhow::Result<()> {

@@ -28,9 +28,7 @@ use operator_reconcile::observed::query::{Report, ask};
 use operator_reconcile::observed::recovery::Disk;
 use operator_reconcile::observed::source::ask_source;
 use operator_reconcile::observed::standby::mark_in;
-use operator_reconcile::observed::{
-    Instance, Member, Observed, Outgoing, PodFacts, State, Trouble, TroubleKind,
-};
+use operator_reconcile::observed::{Instance, Member, Observed, Outgoing, PodFacts, State};
 use operator_reconcile::reconfigure::{Change, reconfigure};
 use operator_reconcile::shed;
 use ports::Blocks;
@@ -38,8 +36,8 @@ use ports::Blocks;
 use crate::certificates::Folder;
 use crate::files;
 use crate::folders::{
-    Dir, EnsembleRecord, MemberRecord, last_words, read_status, read_yaml, write_atomically,
-    write_status, write_yaml,
+    Dir, EnsembleRecord, MemberRecord, read_status, read_yaml, write_atomically, write_status,
+    write_yaml,
 };
 use crate::member::LocalMember;
 use crate::ports::{Ports, chosen_port};
@@ -211,17 +209,9 @@ impl LocalBackend {
     /// Checks the processes and reports those that have died.
     fn check_processes(&mut self) {
         for (id, member) in &mut self.members {
-            if let Some(exit) = member.process.check() {
-                let words = last_words(&self.dir.member(*id).log_file());
-                let words =
-                    words.map_or(String::new(), |words| format!("; last log line: {words}"));
-                self.notes.push(format!("member {id} died ({exit}){words}"));
-                // Only a server that has given up has said why.
-                member.trouble = exit.code().map(|_| Trouble {
-                    kind: TroubleKind::Crash,
-                    words: format!("its process has ended ({exit}){words}"),
-                });
-            }
+            let end = member.check(&self.dir.member(*id).log_file());
+            self.notes
+                .extend(end.map(|it| format!("member {id} died {it}")));
         }
     }
 
@@ -410,16 +400,12 @@ impl LocalBackend {
                 .is_some_and(|it| it.state != State::NotServing);
             let zoo_cfg = files.get(id).filter(|_| serves);
             let is_outgoing = self.dir.member(*id).path().join(REPLACE_FILE).exists();
-            let instance = member.process.instance(record.started);
             let member = Member {
                 retired: record.retired,
                 replaced: record.retired && is_outgoing,
                 outgoing: is_outgoing.then_some(Outgoing::Requested),
-                instance,
-                trouble: member
-                    .trouble
-                    .clone()
-                    .filter(|_| instance == Instance::Failed),
+                instance: member.process.instance(record.started),
+                trouble: member.trouble(),
                 template_hash: record.template_hash.clone(),
                 stages: vec![member.stage],
                 stale_file: zoo_cfg.is_some_and(|file| {

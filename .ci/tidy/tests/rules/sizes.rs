@@ -16,8 +16,8 @@ const TABLES: &[(&str, &str)] = &[("e2e/src/faults/rows.rs", "one row for each f
 /// Functions that may exceed the limit because they are tables, each with its own limit.
 const LONG_FUNCTIONS: &[(&str, &str, usize)] = &[
     // One arm for each operation or packet of the protocol, and nothing else.
-    ("node/wire/src/proto/quorum.rs", "from_wire", 86),
-    ("node/wire/src/proto/quorum.rs", "to_wire", 81),
+    ("node/wire/src/proto/quorum.rs", "from_wire", 85),
+    ("node/wire/src/proto/quorum.rs", "to_wire", 79),
 ];
 
 #[test]

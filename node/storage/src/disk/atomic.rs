@@ -41,7 +41,7 @@ pub fn sync_dir(dir: &Path) -> Result<(), StorageError> {
 
 /// Locks a directory. The lock ends when the value is dropped, or when the process ends in any way.
 pub fn lock_dir(dir: &Path) -> Result<Lock, StorageError> {
-    RealFiles.lock(&dir.join(crate::disk::dirs::LOCK_FILE))
+    RealFiles.lock(&dir.join(crate::disk::files::LOCK_FILE))
 }
 
 #[cfg(test)]

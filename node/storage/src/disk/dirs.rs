@@ -7,13 +7,10 @@ use std::sync::Arc;
 use node_core::zxid::Zxid;
 
 use crate::StorageError;
-use crate::disk::files::{Dir, FileSystem, Lock, RealFiles, parent};
+use crate::disk::files::{Dir, FileSystem, LOCK_FILE, Lock, RealFiles, parent};
 
 /// The directory below `dataDir` and `dataLogDir` that names the version of the file formats.
 pub const VERSION_DIR: &str = "version-2";
-
-/// The file in a data directory that its owner holds locked.
-pub(crate) const LOCK_FILE: &str = ".zookeeper-node.lock";
 
 /// The directories of one server. While this value lives, no other process of this program can open
 /// them.

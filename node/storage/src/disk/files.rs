@@ -81,6 +81,9 @@ pub trait FileSystem: Debug + Send + Sync {
     }
 }
 
+/// The file in a data directory that its owner holds locked.
+pub(crate) const LOCK_FILE: &str = ".zookeeper-node.lock";
+
 /// A held lock. It ends when this value is dropped, or when the process ends in any way.
 #[derive(Debug)]
 pub struct Lock(Vec<File>);

@@ -359,11 +359,8 @@ impl Packet {
                 let mut data = BytesMut::with_capacity(8 + proposal.data.len());
                 leader.write(&mut data);
                 data.put_slice(&proposal.data);
-                plain(
-                    kind::INFORM_AND_ACTIVATE,
-                    proposal.zxid,
-                    Some(data.freeze()),
-                )
+                let data = Some(data.freeze());
+                plain(kind::INFORM_AND_ACTIVATE, proposal.zxid, data)
             }
         }
     }
@@ -467,10 +464,8 @@ impl Packet {
                 }
             }
             other => {
-                return Err(DecodeError::Value {
-                    what: "the type of a quorum packet",
-                    value: other.into(),
-                });
+                let (what, value) = ("the type of a quorum packet", other.into());
+                return Err(DecodeError::Value { what, value });
             }
         })
     }

@@ -66,7 +66,7 @@ pub(crate) struct LearnerLink {
     /// The last transaction that it had when it connected, if it has told that.
     pub(crate) last_txn: Option<TxnHeader>,
     /// It gets no history before this is committed, which it may have committed early.
-    pub(crate) awaits_commit: Option<Zxid>,
+    pub(crate) needs_commit: Option<Zxid>,
     /// What is known of a DIFF from the log, while it is in the queue for snapshots.
     pub(crate) log_check: LogCheck,
     /// Since when it gets a snapshot, or a long DIFF instead. It cannot answer pings until it has
@@ -115,7 +115,7 @@ impl LearnerLink {
             state,
             silent_at,
             last_txn: None,
-            awaits_commit: None,
+            needs_commit: None,
             log_check: LogCheck::Due,
             snapshot_since: None,
             early_ack: None,

@@ -11,9 +11,8 @@ use rustix::fs::{
 };
 use rustix::io::Errno;
 
-use super::{DiskFile, FileSystem, Lock, Open, parent};
+use super::{DiskFile, FileSystem, LOCK_FILE, Lock, Open, parent};
 use crate::StorageError;
-use crate::disk::dirs::LOCK_FILE;
 use crate::disk::watchdog;
 
 /// The files of this machine.

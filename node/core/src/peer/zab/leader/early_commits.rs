@@ -67,7 +67,7 @@ impl Leader {
             true => announced,
             false => repeated.unwrap_or(last).min(announced),
         };
-        learner.awaits_commit = Some(had);
+        learner.needs_commit = Some(had);
         if let Phase::Broadcast(proposals) = &mut self.phase {
             proposals.ack(id, repeated.unwrap_or_default());
         }
@@ -83,7 +83,7 @@ impl Leader {
     pub(super) fn settle(&mut self, cx: &mut Context<'_>) {
         let (applied, mut has_news) = (cx.core.history.applied(), false);
         for learner in self.learners.values_mut() {
-            has_news |= learner.awaits_commit.take_if(|it| *it <= applied).is_some();
+            has_news |= learner.needs_commit.take_if(|it| *it <= applied).is_some();
         }
         if has_news {
             self.synchronize_waiting(cx);

@@ -187,7 +187,7 @@ impl Leader {
         let waiting: Vec<(LinkId, Zxid)> = self
             .learners
             .iter()
-            .filter(|(_, l)| l.awaits_commit.is_none())
+            .filter(|(_, l)| l.needs_commit.is_none())
             .filter(|(_, l)| takes_all || !l.may_be_standby(&cx.core.configs))
             .filter_map(|(link, l)| match l.state {
                 LearnerState::AwaitingEpochQuorum {

@@ -311,17 +311,7 @@ impl Learner {
                 Ok(())
             }
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
-            Packet::Handover(successor) => {
-                cx.core.make_way_for(cx.now, successor);
-                // Its last vote as the leader may still be on its way, and would lure the
-                // successor.
-                if successor.is_some() {
-                    let until = cx.now.after(cx.core.timing.dial_pause_ms);
-                    cx.core.elections.refused = Some((self.leader, until));
-                }
-                let why = format!("{} hands over", self.leader_name());
-                Err(Leave::Look(LeaveCause::HandOver, why))
-            }
+            Packet::Handover(successor) => Err(self.make_way(cx, successor)),
             Packet::Sync => {
                 cx.effects.push(Notice::SyncReply);
                 Ok(())
@@ -330,6 +320,17 @@ impl Learner {
             packet if self.has_history() => self.broadcast(cx, packet),
             packet => Err(self.unexpected(&packet)),
         }
+    }
+
+    fn make_way(&self, cx: &mut Context<'_>, successor: Option<ServerId>) -> Leave {
+        cx.core.make_way_for(cx.now, successor);
+        // The leader's last vote may still be on its way, and would lure the successor back.
+        if successor.is_some() {
+            let until = cx.now.after(cx.core.timing.dial_pause_ms);
+            cx.core.elections.refused = Some((self.leader, until));
+        }
+        let why = format!("{} hands over", self.leader_name());
+        Leave::Look(LeaveCause::HandOver, why)
     }
 
     fn note_ping(&mut self, cx: &mut Context<'_>) {

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
+use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Stat};
+use node_core::replica::path::GRANTS;
 
 use crate::client::{Client, Reply, Request, code};
 
@@ -81,6 +83,10 @@ fn read_nodes(
     for (path, replies) in paths.iter().zip(replies.chunks(3)) {
         if replies.iter().any(|reply| reply.err == code::NO_NODE) {
             continue; // deleted with its session while we read
+        }
+        // An operator's ensemble has another superuser.
+        if path == GRANTS && replies[0].err == ErrorCode::NO_AUTH.0 {
+            continue;
         }
         let node = read_node(path, replies, next).with_context(|| format!("cannot read {path}"))?;
         tree.insert(path.clone(), node);

@@ -72,6 +72,8 @@ fn on_the_cluster_a_site_is_promoted_and_the_others_follow_it() -> Result<()> {
     terminal.shell("zke --context home -e demo create /back")?;
     terminal.until("zke --context eu -e demo get /back")?;
     site.wait_at_rest(CHANGE)?;
+    // The load reads the whole tree, without a login.
+    terminal.shell("zke --context eu -e demo --super --yes rm -r ${path%/*}")?;
     // What a member of the old home has, it has from the new one. Each lists other servers in
     // `/zookeeper/config`, so no two can be compared.
     load.finish(&home.addresses()?[..1])?;
@@ -100,9 +102,6 @@ fn bucket(namespace: &Namespace<'_>, terminal: &mut Terminal) -> Result<S3> {
 /// As in `docs/guide/sites.md`, with one observer.
 const SET_UP: &str = r#"
 demo() { echo ---; echo "{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {name: demo}, spec: $1}"; }
-# The load reads the whole tree with this password.
-kubectl --context home create secret generic demo-super --from-literal=password=test
-kubectl --context eu create secret generic demo-super --from-literal=password=test
 bare=(--dry-run=client -o yaml --type=json -p '[{"op": "replace", "path": "/metadata", "value": {"name": "from-home"}}]')
 demo '{access: {}, sites: [{name: eu}]}' | kubectl --context home apply -f -
 kubectl --context home wait --for=create secret/demo-site-eu --timeout=5m

@@ -61,12 +61,14 @@ impl Sessions {
     pub(crate) async fn run(self, cx: &mut Context) -> Result<()> {
         cx.refuse_point()?;
         let since_ms = self.session.map_or(self.since.unwrap_or(i64::MAX), |_| 0);
-        let mut journals = Journals::fetch(cx, since_ms).await?;
+        let all;
+        let recent = Journals::fetch(cx, since_ms).await?;
+        let (mut journals, mut stories) = (&recent, recent.stories());
         let lacks_start = |it: &Story<'_>| it.end.is_some_and(|it| it.1 == Cause::Unknown);
-        if since_ms > 0 && journals.is_whole && journals.stories().values().any(lacks_start) {
-            journals = Journals::fetch(cx, 0).await?;
+        if since_ms > 0 && journals.is_whole && stories.values().any(lacks_start) {
+            all = Journals::fetch(cx, 0).await?;
+            (journals, stories) = (&all, all.stories());
         }
-        let stories = journals.stories();
         match self.session {
             Some(id) => timeline(cx, id, &stories).await?,
             None => self.list(cx, &stories).await?,

@@ -96,7 +96,10 @@ impl Regions {
     fn wait_in_step(&mut self) -> Result<()> {
         self.sides[self.home].wait("two sites and a backup", |it| {
             let states = [0, 1].map(|site| &it["sites"][site]["state"]);
-            states == ["InSync"; 2] && it["summary"]["health"] == "Healthy"
+            // The backup of a former home rightly reports the gap since then.
+            let summary = &it["summary"];
+            let has_gap = summary["message"].to_string().contains("has a gap");
+            states == ["InSync"; 2] && (summary["health"] == "Healthy" || has_gap)
         })?;
         self.sides
             .iter_mut()

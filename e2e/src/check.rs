@@ -8,7 +8,6 @@ use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Stat};
-use node_core::replica::path::GRANTS;
 
 use crate::client::{Client, Reply, Request, code};
 
@@ -84,8 +83,8 @@ fn read_nodes(
         if replies.iter().any(|reply| reply.err == code::NO_NODE) {
             continue; // deleted with its session while we read
         }
-        // An operator's ensemble has another superuser.
-        if path == GRANTS && replies[0].err == ErrorCode::NO_AUTH.0 {
+        // An operator's ensemble has another superuser, who keeps its grants and quotas there.
+        if path.starts_with("/zookeeper/") && replies[0].err == ErrorCode::NO_AUTH.0 {
             continue;
         }
         let node = read_node(path, replies, next).with_context(|| format!("cannot read {path}"))?;

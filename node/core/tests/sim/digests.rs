@@ -187,6 +187,11 @@ fn a_voter_that_is_told_to_stop_takes_its_answer_back() {
 }
 
 #[test]
+fn a_follower_is_repaired_though_it_commits_before_its_leader() {
+    tell(&repairs::FOLLOWERS_AHEAD);
+}
+
+#[test]
 fn the_only_voter_does_not_outvote_its_observer() {
     tell(&repairs::ONE_AGAINST_ONE);
 }

@@ -328,6 +328,11 @@ fn tell(story: &Story) {
 }
 
 #[test]
+fn an_early_commit_outlasts_the_loss_of_its_ack() {
+    tell(&stories::LOST_ACK);
+}
+
+#[test]
 fn a_leader_that_hands_over_ends_no_session() {
     tell(&stories::HAND_OVER);
 }

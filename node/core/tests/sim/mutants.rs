@@ -76,6 +76,9 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::CallsEndReads, sites::REFUSING),
     (Mutant::SyncAsksNoQuorum, DEPOSED),
     (Mutant::GoneFollowersAcks, TAKEN_BACK),
+    (Mutant::EarlyCommitsAreTakenBack, stories::LOST_ACK),
+    (Mutant::PollsIgnoreEarlyCommits, repairs::FOLLOWERS_AHEAD),
+    (Mutant::ObserversHearCommitsTwice, BEHIND_A_FOLLOWER),
     (Mutant::RestartForgetsCopies, repairs::SPREAD),
     (
         Mutant::StoppingVoterStaysWitness,
@@ -115,6 +118,19 @@ const TAKEN_BACK: Story = Story {
         world.run_for(ms);
         world.crash(others[0]);
         world.run_for(500);
+    },
+};
+
+const BEHIND_A_FOLLOWER: Story = Story {
+    setup: Setup {
+        observers: 1,
+        ..scenario::THREE
+    },
+    tell: |world| {
+        world.options.has_master_port = true;
+        scenario::settle(world);
+        scenario::write(world, 3);
+        world.run_for(200);
     },
 };
 

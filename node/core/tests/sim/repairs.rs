@@ -90,6 +90,26 @@ pub(crate) const ONE_AFTER_THE_OTHER: Story = Story {
     },
 };
 
+/// Writes never pause, and the acks are slow. So the followers are always ahead of their leader.
+pub(crate) const FOLLOWERS_AHEAD: Story = Story {
+    setup: SETUP,
+    tell: |world| {
+        let (leader, [right, odd]) = begin(world);
+        world.steady = true;
+        world
+            .net
+            .slow
+            .extend([right, odd].map(|id| ((id, leader), 40)));
+        assert!(world.damage_memory(odd));
+        let by = world.now + 10_000;
+        while world.checkers.repaired.is_empty() {
+            assert!(world.now < by, "{odd} is not repaired");
+            world.plant();
+            world.run_for(5);
+        }
+    },
+};
+
 /// The only voter has a wrong tree, and its observer the right one.
 pub(crate) const ONE_AGAINST_ONE: Story = Story {
     setup: Setup {

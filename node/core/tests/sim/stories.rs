@@ -18,6 +18,35 @@ pub(crate) struct Story {
     pub(crate) tell: fn(&mut World),
 }
 
+/// A follower commits early, its ack is lost, and it restarts. If it is truncated then, all lose
+/// power, and the two followers go on.
+pub(crate) const LOST_ACK: Story = Story {
+    setup: THREE,
+    tell: |world| {
+        settle(world);
+        world.run_for(200);
+        let leader = world.leader().unwrap();
+        let others = Vec::from_iter(world.ids().into_iter().filter(|id| *id != leader));
+        let (early, slow) = (others[0], others[1]);
+        world.nodes.get_mut(&slow).unwrap().disk_ms = 5000;
+        world.net.block(early, leader);
+        world.propose(leader);
+        let zxid = world.peer(leader).last_logged();
+        world.run_until(world.now + 100, |w| w.checkers.zxids.last() >= Some(&zxid));
+        world.stop(early, false);
+        world.net.heal();
+        world.start(early);
+        let is_truncated = |w: &World| w.peer(early).last_logged() < zxid;
+        world.run_until(world.now + 200, is_truncated);
+        let ms = world.rng.range(0, 20);
+        world.run_for(ms);
+        world.ids().into_iter().for_each(|id| world.crash(id));
+        world.nodes.get_mut(&slow).unwrap().disk_ms = 8;
+        others.into_iter().for_each(|id| world.start(id));
+        assert!(world.run_until(world.now + 5000, |w| w.leader().is_some()));
+    },
+};
+
 /// In an ensemble with local sessions, a follower forwards a write of a global session whose end it
 /// has not seen yet.
 pub(crate) const LATE_WRITE: Story = Story {

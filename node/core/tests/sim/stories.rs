@@ -24,8 +24,9 @@ pub(crate) const LOST_ACK: Story = Story {
     setup: THREE,
     tell: |world| {
         settle(world);
-        world.run_for(200);
         let leader = world.leader().unwrap();
+        world.propose(leader);
+        world.run_for(200);
         let others = Vec::from_iter(world.ids().into_iter().filter(|id| *id != leader));
         let (early, slow) = (others[0], others[1]);
         world.nodes.get_mut(&slow).unwrap().disk_ms = 5000;

@@ -201,7 +201,9 @@ impl Regions {
         spec["suspended"] = is_suspended.into();
         self.sides[index].apply(spec)?;
         self.sides[index].wait("the suspension", |it| {
-            (it["summary"]["health"] == "Suspended") == is_suspended
+            let mut conditions = it["conditions"].as_array().into_iter().flatten();
+            conditions.any(|it| it["type"] == "Ready" && it["reason"] == "Suspended")
+                == is_suspended
         })
     }
 

@@ -233,7 +233,7 @@ impl Clients for Watchers {
         self.closed += 1;
     }
     fn reply(&mut self, _: ConnectionId, _: i32, _: &Replica, _: &Result<Response, ErrorCode>) {}
-    fn connected(&mut self, _: ConnectionId, _: &ConnectResponse) {}
+    fn connected(&mut self, _: ConnectionId, _: &ConnectResponse, _: &Replica) {}
     fn reached(&mut self, _: Limit, _: SessionId) {}
     fn hold(&mut self) {}
     fn close_all(&mut self) {}

@@ -406,7 +406,7 @@ impl Clients for Watcher {
         self.events += to.len();
     }
     fn reply(&mut self, _: ConnectionId, _: i32, _: &Replica, _: &Result<Response, ErrorCode>) {}
-    fn connected(&mut self, _: ConnectionId, _: &ConnectResponse) {}
+    fn connected(&mut self, _: ConnectionId, _: &ConnectResponse, _: &Replica) {}
     fn close(&mut self, _: ConnectionId) {}
     fn reached(&mut self, _: Limit, _: SessionId) {}
     fn hold(&mut self) {}

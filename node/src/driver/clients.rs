@@ -16,7 +16,7 @@ use node_core::replica::Replica;
 use node_core::replica::watch::{ConnectionId, WatchTable};
 use node_core::zxid::{SessionId, Zxid};
 
-use zoo::sessions::Event;
+use zoo::sessions::{Event, Line};
 
 use super::trace::Late;
 use crate::clients::memory::Part;
@@ -213,7 +213,7 @@ impl Clients for LocalClients {
         }
     }
 
-    fn connected(&mut self, to: ConnectionId, response: &ConnectResponse) {
+    fn connected(&mut self, to: ConnectionId, response: &ConnectResponse, replica: &Replica) {
         let Some(connection) = self.open(to) else {
             return;
         };
@@ -231,9 +231,9 @@ impl Clients for LocalClients {
         connection.timeout_ms.store(timeout_ms, Ordering::Relaxed);
         connection.session.store(session, Ordering::Release);
         if timeout_ms > 0 {
-            let journal = &self.shared.journal;
+            let is_local = !replica.sessions().contains_key(&response.session);
             with_line(&connection, Event::Connected, now_ms(), |it| {
-                journal.add(&it)
+                self.shared.journal.add(&Line { is_local, ..it })
             });
         }
         self.sent(connection, waiting);

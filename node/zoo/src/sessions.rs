@@ -175,12 +175,12 @@ impl Cause {
 }
 
 /// The time and the cause of a session's end; `None` while it may be alive. `lines` are those of
-/// all servers about it, by time. `has_restarted` tells if the server of one has started again
-/// since.
+/// all servers about it, by time. `restarted_ms` tells when the server of one has started again,
+/// if it has.
 pub fn end_of(
     lines: &[Line<'_>],
     now_ms: i64,
-    has_restarted: impl Fn(usize) -> bool,
+    restarted_ms: impl Fn(usize) -> Option<i64>,
 ) -> Option<(i64, Cause)> {
     let first = |event| lines.iter().find(|it| it.event == event);
     if let Some(closed) = first(Event::Closed) {
@@ -197,13 +197,20 @@ pub fn end_of(
     let left = lines.iter().find(is_last_connection);
     let cause = match (left, connected) {
         (Some(left), _) => Cause::after(left),
-        (None, Some(at)) if has_restarted(at) => Cause::ServerAway,
+        (None, Some(at)) if restarted_ms(at).is_some() => Cause::ServerAway,
         (None, _) => Cause::Unknown,
     };
     if let Some(expired) = first(Event::Expired) {
         return Some((expired.time_ms, cause));
     }
-    let left = left.filter(|it| it.is_local)?;
+    let Some(left) = left else {
+        // A local session goes with its server. One that was upgraded would have expired by now.
+        let at = connected.filter(|at| lines[*at].is_local)?;
+        let timeout_ms = i64::from(lines[at].timeout_ms);
+        let ended_ms = restarted_ms(at).filter(|it| it + timeout_ms <= now_ms);
+        return ended_ms.map(|it| (it, cause));
+    };
+    let left = Some(left).filter(|it| it.is_local)?;
     let due_ms = left.time_ms + i64::from(left.timeout_ms.saturating_sub(left.silent_ms));
     (due_ms <= now_ms).then_some((due_ms, cause))
 }
@@ -228,6 +235,18 @@ mod tests {
     }
 
     #[test]
+    fn a_local_session_ends_with_its_server() {
+        let lines = [Line {
+            is_local: true,
+            timeout_ms: 9000,
+            ..Line::new(0, Connected, 1)
+        }];
+        assert_eq!(end_of(&lines, 20_000, |_| None), None);
+        let end = end_of(&lines, 20_000, |_| Some(500));
+        assert_eq!(end, Some((500, Cause::ServerAway)));
+    }
+
+    #[test]
     fn the_last_connection_tells_the_cause() {
         let cause = |seen: &[(Event, &'static str, u32)], has_restarted| {
             let line = |&(event, address, silent_ms)| Line {
@@ -237,7 +256,7 @@ mod tests {
                 ..Line::new(0, event, 1)
             };
             let lines = Vec::from_iter(seen.iter().map(line));
-            end_of(&lines, 1_000_000, |_| has_restarted).map(|it| it.1.name())
+            end_of(&lines, 1_000_000, |_| bool::then_some(has_restarted, 1)).map(|it| it.1.name())
         };
         let (begin, end) = ((Connected, "a", 0), (Expired, "", 0));
         assert_eq!(cause(&[begin, (Broke, "a", 0)], false), None);

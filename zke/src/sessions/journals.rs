@@ -83,12 +83,15 @@ impl Journals {
         }
         all.sort_by_key(|(line, _)| (line.session, line.time_ms));
         let starts = all.iter().filter(|(line, _)| line.event == Event::Started);
-        let started = HashMap::<_, _>::from_iter(starts.map(|(line, name)| (*name, line.time_ms)));
+        let starts = Vec::from_iter(starts.map(|(line, name)| (*name, line.time_ms)));
         let (mut stories, now_ms) = (HashMap::new(), Timestamp::now().as_millisecond());
         for some in all.chunk_by(|a, b| a.0.session == b.0.session) {
             let (lines, members): (Vec<_>, Vec<_>) = some.iter().copied().unzip();
-            let has_restarted = |at: usize| started.get(members[at]) > Some(&lines[at].time_ms);
-            let end = end_of(&lines, now_ms, has_restarted);
+            let restarted_ms = |at: usize| {
+                let is_later = |it: &&(&str, i64)| it.0 == members[at] && it.1 > lines[at].time_ms;
+                starts.iter().find(is_later).map(|it| it.1)
+            };
+            let end = end_of(&lines, now_ms, restarted_ms);
             stories.insert(
                 lines[0].session,
                 Story {

@@ -148,7 +148,7 @@ pub trait Clients {
     /// the first write, and get those of the second.
     fn answer_reads(&mut self, _to: ConnectionId, _replica: &Replica, _watches: &mut WatchTable) {}
     /// Answers a handshake.
-    fn connected(&mut self, to: ConnectionId, response: &ConnectResponse);
+    fn connected(&mut self, to: ConnectionId, response: &ConnectResponse, replica: &Replica);
     /// Closes a connection, after everything that was sent to it before.
     fn close(&mut self, connection: ConnectionId);
     /// Reports that a session's request has reached a limit.
@@ -215,7 +215,7 @@ pub fn perform(
             connection,
             response,
         } => {
-            clients.connected(connection, &response);
+            clients.connected(connection, &response, replica);
             if response.timeout_ms == 0 {
                 clients.close(connection);
             }
@@ -301,7 +301,7 @@ fn apply(
             clients.answer_reads(connection, replica, watches);
         }
         match (connected, applied.result) {
-            (Some(response), Ok(_)) => clients.connected(connection, &response),
+            (Some(response), Ok(_)) => clients.connected(connection, &response, replica),
             (_, Err(ErrorCode::SESSION_MOVED)) => clients.close(connection),
             (_, Err(_)) if op == OpCode::CreateSession => clients.close(connection),
             // A step of a restore becomes any kind of transaction.

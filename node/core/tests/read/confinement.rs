@@ -138,7 +138,7 @@ impl Clients for Client {
         self.heard.push(path.into());
     }
     fn reply(&mut self, _: ConnectionId, _: i32, _: &Replica, _: &Result<Response, ErrorCode>) {}
-    fn connected(&mut self, _: ConnectionId, _: &ConnectResponse) {}
+    fn connected(&mut self, _: ConnectionId, _: &ConnectResponse, _: &Replica) {}
     fn close(&mut self, _: ConnectionId) {}
     fn reached(&mut self, _: Limit, _: SessionId) {}
     fn hold(&mut self) {}

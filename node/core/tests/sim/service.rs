@@ -194,7 +194,7 @@ impl Clients for Outbox<'_> {
         }
     }
 
-    fn connected(&mut self, to: ConnectionId, response: &ConnectResponse) {
+    fn connected(&mut self, to: ConnectionId, response: &ConnectResponse, _: &Replica) {
         if let Some(connection) = self.open(to) {
             connection.is_reader = response.read_only == Some(true);
             connection.session = Some(SessionTimeout {

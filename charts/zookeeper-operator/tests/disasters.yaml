@@ -181,17 +181,6 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="ZooKeeperQuorumLost"}', value: 15}]
 
-  - name: a crash pages once, though a suspension follows it
-    interval: 1m
-    input_series:
-      - {series: 'zookeeper_operator_ensemble_epoch{namespace="shop",ensemble="demo"}', values: '5 6x10'}
-      - {series: 'zookeeper_operator_ensemble_suspended{namespace="shop",ensemble="demo"}', values: '0x3 1x3 0x3'}
-      - {series: 'zookeeper_operator_leader_changes_total{namespace="shop",ensemble="demo",planned="false",cause="crash"}', values: '0 1x10'}
-    promql_expr_test:
-      - expr: count(ALERTS{alertname="ZooKeeperUnplannedLeaderChange"})
-        eval_time: 6m
-        exp_samples: [{labels: '{}', value: 1}]
-
   - name: no alert outlives its ensemble
     interval: 1m
     input_series:

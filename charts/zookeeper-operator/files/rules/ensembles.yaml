@@ -108,7 +108,6 @@ groups:
 
       # Reports only cover the latest change at each scrape. The operator's count also has a crash that a handover has followed.
       # The greater number wins. Epochs are counted, not series: after a restart of Prometheus, an outdated one lingers.
-      # A suspension does not end the alert, or it would page again afterwards.
       - alert: ZooKeeperUnplannedLeaderChange
         expr: |-
           (max by (namespace, ensemble) (
@@ -117,8 +116,7 @@ groups:
             or count by (namespace, ensemble) (group by (namespace, ensemble, epoch) (
               ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900
             ))
-          ) unless on (namespace, ensemble) (ensemble:zookeeper_suspended:bool == 1
-            unless on (namespace, ensemble) ALERTS{alertname="ZooKeeperUnplannedLeaderChange", alertstate="firing"})) >= 1
+          ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) >= 1
         labels: {severity: warning}
         annotations:
           summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} lost its leader

@@ -97,12 +97,7 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
             holds(QUORUM_IN_ONE_ZONE).filter(|it| it.reason != TOO_FEW_ZONES),
             Health::Warning,
         ),
-        // A site can be scaled to no members.
-        (
-            holds("Ready").filter(|_| status.members.is_empty()),
-            Health::Suspended,
-        ),
-        (holds("Ready"), Health::Healthy),
+        (holds("Ready"), at_rest(status)),
     ];
     let Some((first, health)) = by_urgency
         .into_iter()
@@ -119,6 +114,14 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
         },
         message: first.message.clone(),
         ..figures
+    }
+}
+
+/// A site can be scaled to no members.
+fn at_rest(status: &ZooKeeperEnsembleStatus) -> Health {
+    match status.members.is_empty() {
+        true => Health::Suspended,
+        false => Health::Healthy,
     }
 }
 

@@ -179,6 +179,12 @@ fn no_disk_copy_or_twin_replaces_the_data() {
     });
 }
 
+/// A voter takes over an epoch's history, and leads before that epoch's leader has let it serve.
+#[test]
+fn a_leader_knows_the_origin_of_an_epoch_in_which_it_never_served() {
+    run_all(1451..1452, None, |seed| slips::run(seed, false));
+}
+
 #[test]
 fn no_safeguard_accuses_the_innocent() {
     let traced = setting("SIM_TRACE").is_some();

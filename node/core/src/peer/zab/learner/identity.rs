@@ -54,6 +54,21 @@ impl Learner {
         }
     }
 
+    /// The lineage describes the history, so it comes with it: this server may lead before it has
+    /// heard that the epoch is established.
+    pub(super) fn adopt_lineage(&self, cx: &mut Context<'_>) {
+        if let Some(leaders) = self
+            .identity
+            .offered
+            .as_ref()
+            .filter(|_| self.is_kin(cx.core))
+        {
+            let mut own = cx.core.identities.own.clone();
+            own.lineage.clone_from(&leaders.lineage);
+            cx.core.set_identity(own, cx.effects);
+        }
+    }
+
     pub(super) fn adopt_identity(&mut self, cx: &mut Context<'_>) {
         if let Some(leaders) = self.identity.offered.take() {
             cx.core.adopt_identity(*leaders, cx.effects);

@@ -130,7 +130,9 @@ impl Driver {
             self.requests.handshakes.remove(&connection.id);
             return self.event(Event::Closed(connection.id)).await;
         }
-        self.departures.left(&self.shared, &connection);
+        let (peer, now) = (self.server.member().peer(), super::time_since(self.started));
+        let suspended = |span_ms| peer.suspended_within(span_ms, now);
+        self.departures.left(&self.shared, &connection, suspended);
         // The client's last sign of life counts, too.
         let heard = std::mem::take(&mut *self.shared.last_touches.lock());
         let closed = Waiting::Change(Change::Closed(session, connection));

@@ -28,8 +28,14 @@ struct Departure {
 }
 
 impl Departures {
-    /// Notes the end of a connection that had a session.
-    pub(super) fn left(&mut self, shared: &Shared, connection: &Connection) {
+    /// Notes the end of a connection that had a session. `suspended` tells how much of the last
+    /// milliseconds this server could not hear the client.
+    pub(super) fn left(
+        &mut self,
+        shared: &Shared,
+        connection: &Connection,
+        suspended: impl Fn(u64) -> u64,
+    ) {
         let (session, last) = (connection.session(), connection.outbox.lock().answered.op);
         let is_local = !shared.replica.read().sessions().contains_key(&session);
         let event = match connection.is_dropped.load(Ordering::Relaxed) {
@@ -37,7 +43,8 @@ impl Departures {
             true => Event::Dropped,
             false => Event::Broke,
         };
-        with_line(connection, event, now_ms(), |line| {
+        with_line(connection, event, now_ms(), |mut line| {
+            line.silent_ms -= suspended(line.silent_ms.into()) as u32;
             shared.journal.add(&Line { is_local, ..line });
             if is_local {
                 return;

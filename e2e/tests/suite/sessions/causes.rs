@@ -47,7 +47,7 @@ fn no_record_contradicts_the_true_cause_of_an_end() -> Result<()> {
     let spec = Spec::new(Kind::Ours, 3, 1).setting(SUPER_DIGEST);
     let local = "localSessionsEnabled=true\nlocalSessionsUpgradingEnabled=true";
     let mut ensemble = Ensemble::start(&spec.setting("minSessionTimeout=3000").setting(local))?;
-    for seed in 0..depth::pick(3, 30) {
+    for seed in 0..depth::pick(4, 30) {
         round(&mut ensemble, &mut Rng::with_seed(seed)).with_context(|| format!("seed {seed}"))?;
     }
     ensemble.passed()

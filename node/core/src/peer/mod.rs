@@ -72,6 +72,8 @@ pub struct Peer {
     stepped_at: Time,
     /// How long this process has been suspended, or too busy for its ticks, in total.
     suspended_ms: u64,
+    /// The end of the last suspension, and its length.
+    last_suspension: (Time, u64),
     /// Effects from the constructor, kept for the first step.
     started: Effects,
 }
@@ -102,6 +104,7 @@ impl Peer {
             },
             stepped_at: now,
             suspended_ms: 0,
+            last_suspension: (Time(0), 0),
             started: Effects::default(),
         };
         let mut effects = Effects::default();
@@ -206,6 +209,7 @@ impl Peer {
         // reads session reports.
         if now >= due.after(self.core.timing.beat_ms()) {
             self.suspended_ms += late_ms;
+            self.last_suspension = (now, late_ms);
         }
         match &mut self.roles.current {
             Role::Looking(election) if is_pause => {

@@ -278,6 +278,15 @@ impl Peer {
         self.suspended_ms
     }
 
+    /// How much of the last `span_ms` this process was suspended, even if no input has come since.
+    #[must_use]
+    pub fn suspended_within(&self, span_ms: u64, now: Time) -> u64 {
+        let due = self.next_deadline().max(self.stepped_at);
+        let (end, length_ms) = self.last_suspension;
+        let overlap_ms = (end.0 + span_ms).saturating_sub(now.0).min(length_ms);
+        (now.0.saturating_sub(due.0) + overlap_ms).min(span_ms)
+    }
+
     /// The committed and the proposed configuration.
     #[must_use]
     pub fn configs(&self) -> &Configs {

@@ -15,7 +15,7 @@ use node_core::replica::Replica;
 use node_core::zxid::Zxid;
 use node_storage::snapshot::SnapshotTrailer;
 
-use crate::archive::{Archive, Body, Records, first_time};
+use crate::archive::{Archive, Body, Records};
 use crate::error::{Error, FORBIDDEN, Result};
 use crate::record::Record;
 use crate::work::{Work, prefetch, wait};
@@ -281,7 +281,13 @@ impl Archive for Live {
     }
 
     fn time_of(&self, snapshot: Zxid) -> Result<Option<Timestamp>> {
-        first_time(self.records(snapshot)?)
+        // One part is enough, and `records` would ask for a whole window of them.
+        let member = self.member.clone();
+        let (part, records) = wait(async move { member.log(snapshot).await })?;
+        match part.start {
+            LogStart::Found => Ok(records.first().map(|record| record.time)),
+            _ => Err(purged(snapshot)),
+        }
     }
 
     fn until(&self) -> Option<Timestamp> {

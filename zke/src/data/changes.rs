@@ -1,10 +1,10 @@
 //! The steps that commands with many writes share: input, preview and pipeline.
 
 use std::collections::VecDeque;
-use std::io::{self, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use node_client::CreateRequest;
 use node_client::{Client, Error, ErrorCode, Request};
 
@@ -13,28 +13,30 @@ use crate::walk::BATCH;
 
 /// Reads a file, or stdin for `-`.
 pub(super) fn read_file(file: &Path) -> Result<Vec<u8>> {
-    let failed = || format!("cannot read {}", file.display());
-    let too_large = || {
-        format!(
-            "{} has 1 GiB or more. Split it by subtrees, or use `restore --from`",
-            file.display()
-        )
-    };
+    let mut bytes = Vec::new();
+    let read = with_file(file, |input| Ok(input.read_to_end(&mut bytes)?));
+    read.with_context(|| format!("cannot read {}", file.display()))?;
+    Ok(bytes)
+}
+
+/// Lends a file, or stdin for `-`, to `read`.
+pub(super) fn with_file<T>(
+    file: &Path,
+    read: impl FnOnce(&mut dyn BufRead) -> Result<T>,
+) -> Result<T> {
+    const TOO_LARGE: &str = "it has 1 GiB or more. Split it by subtrees, or use `restore --from`";
     let input: Box<dyn Read> = match file == Path::new("-") {
         true => Box::new(io::stdin()),
         false => {
-            let opened = std::fs::File::open(file).with_context(failed)?;
-            anyhow::ensure!(opened.metadata()?.len() < FILE_BYTES, too_large());
+            let opened = std::fs::File::open(file)?;
+            ensure!(opened.metadata()?.len() < FILE_BYTES, TOO_LARGE);
             Box::new(opened)
         }
     };
-    let mut bytes = Vec::new();
-    input
-        .take(FILE_BYTES)
-        .read_to_end(&mut bytes)
-        .with_context(failed)?;
-    anyhow::ensure!((bytes.len() as u64) < FILE_BYTES, too_large());
-    Ok(bytes)
+    let mut input = BufReader::with_capacity(1 << 20, input.take(FILE_BYTES));
+    let result = read(&mut input);
+    ensure!(input.get_ref().limit() > 0, TOO_LARGE);
+    result
 }
 
 /// Millions of nodes. An import has all of them in memory, to check them before its first write.

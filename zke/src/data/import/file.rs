@@ -1,5 +1,6 @@
 //! Reads the nodes of a file: JSON lines, indented objects or an array.
 
+use std::io::BufRead;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -62,30 +63,69 @@ struct Counts {
     num_children: i32,
 }
 
-pub(super) fn parse(bytes: &[u8], with_acls: bool) -> Result<Vec<Node>> {
-    let text = text::decode(bytes)?;
-    // An export has no comments, and a copy of it would double the memory.
-    let lines = text.split_inclusive('\n');
-    let text = match lines.clone().all(|line| without_comment(line) == line) {
-        true => text,
-        false => lines.map(without_comment).collect::<String>().into(),
+pub(super) fn parse(input: impl BufRead, with_acls: bool) -> Result<Vec<Node>> {
+    let mut parser = Parser {
+        with_acls,
+        ..Parser::default()
     };
-    let objects: serde_json::Result<Vec<Object>> = if text.trim_start().starts_with('[') {
-        serde_json::from_str(&text)
-    } else {
-        serde_json::Deserializer::from_str(&text)
-            .into_iter()
-            .collect()
-    };
-    let objects = objects.context("it is not JSON as `export` writes it")?;
-    ensure!(!objects.is_empty(), "it has no nodes");
-    let convert = |mut object: Object| {
-        object.acl.take_if(|_| !with_acls);
-        let path = object.path.clone();
-        node(object).with_context(|| format!("node {path:?}"))
-    };
-    objects.into_iter().map(convert).collect()
+    text::each_line(input, |line| parser.add(without_comment(line)))?;
+    parser.take_objects(true)?;
+    ensure!(!parser.nodes.is_empty(), "it has no nodes");
+    Ok(parser.nodes)
 }
+
+/// Turns text into nodes as it comes, so that the file is never in memory beside them.
+#[derive(Default)]
+struct Parser {
+    with_acls: bool,
+    /// Of the text that was taken, only the line breaks stay, so that errors keep their line.
+    text: String,
+    /// The length of `text` after the last attempt.
+    left: usize,
+    nodes: Vec<Node>,
+}
+
+impl Parser {
+    fn add(&mut self, line: &str) -> Result<()> {
+        self.text.push_str(line);
+        // An attempt reads what was left once more. With doubling, that takes linear time in all.
+        if self.text.len() > 2 * self.left + LEAST_TEXT {
+            self.take_objects(false)?;
+            self.left = self.text.len();
+        }
+        Ok(())
+    }
+
+    /// Takes the objects that are complete.
+    fn take_objects(&mut self, is_end: bool) -> Result<()> {
+        let (mut objects, mut taken) = (Vec::<Object>::new(), self.text.len());
+        let read = if self.nodes.is_empty() && self.text.trim_start().starts_with('[') {
+            if !is_end {
+                return Ok(());
+            }
+            serde_json::from_str(&self.text).map(|all| objects = all)
+        } else {
+            let mut stream = serde_json::Deserializer::from_str(&self.text).into_iter();
+            let read = stream.try_for_each(|it| it.map(|object| objects.push(object)));
+            taken = stream.byte_offset();
+            read
+        };
+        if is_end || !read.as_ref().is_err_and(serde_json::Error::is_eof) {
+            read.context("it is not JSON as `export` writes it")?;
+        }
+        let breaks = "\n".repeat(self.text[..taken].matches('\n').count());
+        self.text.replace_range(..taken, &breaks);
+        for mut object in objects {
+            object.acl.take_if(|_| !self.with_acls);
+            let path = object.path.clone();
+            self.nodes
+                .push(node(object).with_context(|| format!("node {path:?}"))?);
+        }
+        Ok(())
+    }
+}
+
+const LEAST_TEXT: usize = 1 << 20;
 
 /// Empties a comment or a fence of Markdown, so that errors keep their line. No line of JSON begins
 /// like these.
@@ -162,4 +202,37 @@ fn node(object: Object) -> Result<Node> {
 /// Tells `null` from a missing field.
 fn given<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Option<String>>, D::Error> {
     Option::deserialize(input).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_file_keeps_its_nodes_and_the_lines_of_its_errors() {
+        let data = "é".repeat(500);
+        let object = |n| format!("{{\n\"path\": \"/{n}\",\n\"data\": \"{data}\"\n}}\n");
+        let objects = Vec::from_iter((0..4000).map(object));
+        let read = |text: &[u8]| parse(std::io::BufReader::with_capacity(1001, text), true);
+        for text in [objects.concat(), format!("[{}]", objects.join(","))] {
+            let nodes = read(text.as_bytes()).unwrap();
+            assert!(
+                nodes
+                    .iter()
+                    .map(|it| it.path.clone())
+                    .eq((0..4000).map(|n| format!("/{n}")))
+            );
+            assert!(
+                nodes
+                    .iter()
+                    .all(|it| it.data == Some(Some(data.clone().into())))
+            );
+        }
+        for end in [&b"{oops"[..], b"{\"path\":", b"\xff", b"\0"] {
+            let error = read(&[objects.concat().as_bytes(), end].concat())
+                .err()
+                .unwrap();
+            assert!(format!("{error:#}").contains("line 16001"), "{error:#}");
+        }
+    }
 }

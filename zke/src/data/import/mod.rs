@@ -16,7 +16,7 @@ use node_core::replica::confinement::subtree_of_grant;
 use node_core::replica::path;
 use serde_json::json;
 
-use super::changes::{preview, read_file, send};
+use super::changes::{preview, send, with_file};
 use super::grants;
 use super::record::{Kind, Record};
 use crate::acl;
@@ -36,9 +36,10 @@ pub(crate) struct Import {
 
 impl Import {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
-        let bytes = read_file(&self.file)?;
-        let nodes = file::parse(&bytes, !self.writing.no_acl).and_then(sorted);
-        drop(bytes);
+        let progress = Progress::start(format!("reading {}", self.file.display()));
+        let nodes = with_file(&self.file, |input| file::parse(input, !self.writing.no_acl))
+            .and_then(sorted);
+        drop(progress);
         let nodes = nodes.with_context(|| format!("cannot import {}", self.file.display()))?;
         let in_file = nodes.iter().filter(|it| is_within(&it.path, path::GRANTS));
         grants::warn(in_file.filter_map(|it| subtree_of_grant(it.data.as_ref()?.as_ref()?)));
@@ -71,7 +72,7 @@ impl Cp {
             entry.path = into.enter(from.leave(&entry.path).expect("it is within the top"));
             let line = serde_json::to_vec(&Record(&entry, Detail::Acl))?;
             nodes = nodes.and_then(|mut all| {
-                all.extend(file::parse(&line, !self.writing.no_acl)?);
+                all.extend(file::parse(&line[..], !self.writing.no_acl)?);
                 Ok(all)
             });
         }

@@ -181,6 +181,25 @@ pub enum Opening {
     NoNetworkPolicy,
 }
 
+impl super::ZooKeeperEnsembleSpec {
+    /// The reason why its NetworkPolicy admits everyone, if it does.
+    #[must_use]
+    pub fn opening(&self, closed_by_default: bool) -> Option<Opening> {
+        let (settings, peers) = (&self.network_policy, &self.network_policy.clients);
+        if !settings.enabled {
+            return Some(Opening::NoNetworkPolicy);
+        }
+        if !closed_by_default && settings.own_namespace.is_none() {
+            return peers.is_empty().then_some(Opening::HadClients);
+        }
+        // What a load balancer leaves of a caller's address depends on the platform.
+        let services = [&self.services.client, &self.services.observers];
+        let is_exposed = services.iter().any(|it| it.type_ != ServiceKind::ClusterIP);
+        (is_exposed && peers.iter().all(|it| it.ip_block.is_none()))
+            .then_some(Opening::ServiceExposed)
+    }
+}
+
 /// PodDisruptionBudgets that keep node drains from breaking the quorum.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

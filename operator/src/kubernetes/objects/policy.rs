@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::monitor::PodMonitor;
 use super::{Object, Scope, names, take_over};
-use crate::crd::access::{ClientsStatus, Opening, ServiceKind};
+use crate::crd::access::{ClientsStatus, Opening};
 use crate::crd::spec::ZooKeeperEnsembleSpec;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
@@ -56,22 +56,10 @@ fn admitted(
     spec: &ZooKeeperEnsembleSpec,
     closed_by_default: bool,
 ) -> Result<Vec<NetworkPolicyPeer>, Opening> {
-    let settings = &spec.network_policy;
-    let mut peers = settings.clients.clone();
-    let services = [&spec.services.client, &spec.services.observers];
-    let is_exposed = services.iter().any(|it| it.type_ != ServiceKind::ClusterIP);
-    if !settings.enabled {
-        return Err(Opening::NoNetworkPolicy);
+    if let Some(opening) = spec.opening(closed_by_default) {
+        return Err(opening);
     }
-    if !closed_by_default && settings.own_namespace.is_none() {
-        return Some(peers)
-            .filter(|it| !it.is_empty())
-            .ok_or(Opening::HadClients);
-    }
-    // What a load balancer leaves of a caller's address depends on the platform.
-    if is_exposed && peers.iter().all(|it| it.ip_block.is_none()) {
-        return Err(Opening::ServiceExposed);
-    }
+    let mut peers = spec.network_policy.clients.clone();
     peers.extend(
         admits_own_namespace(spec, closed_by_default).then(|| NetworkPolicyPeer {
             pod_selector: Some(LabelSelector::default()),

@@ -82,6 +82,19 @@ mod tests {
         expect_test::expect_file!["../../../../docs/production.md"].assert_eq(&page);
     }
 
+    #[rustfmt::skip]
+    const LOOK_SAFE: [(&str, &str); 9] = [
+        ("Three or", "voters: {replicas: 4}"),
+        ("A node", "pod: {topologySpread: [{topologyKey: kubernetes.io/hostname, maxSkew: 5, whenUnsatisfiable: DoNotSchedule}]}"),
+        ("A node", "pod: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: topology.kubernetes.io/zone, operator: In, values: [a]}]}]}}}}"),
+        ("Who may", "networkPolicy: {enabled: false}, tls: {clients: Optional}"),
+        ("Who may", "services: {client: {type: LoadBalancer}}"),
+        ("Who may", "networkPolicy: {clients: [{namespaceSelector: {}}]}"),
+        ("CPU", "resources: {requests: {cpu: 0}}"),
+        ("CPU", "resources: {requests: {cpu: 1}}, observers: {replicas: 1, resources: {limits: {cpu: 1}}}"),
+        ("Memory", "resources: {limits: {memory: 1Gi}}, observers: {replicas: 1, resources: {}}"),
+    ];
+
     #[test]
     fn each_mend_is_valid_and_ends_its_risk() {
         let head = "{apiVersion: zookeeper.ensemble.dev/v1beta1, kind: ZooKeeperEnsemble, metadata: {name: demo}, spec:";
@@ -96,6 +109,11 @@ mod tests {
             let found = risk(item, careless).or_else(|| risk(item, ""));
             let mend = found.unwrap_or_else(|| panic!("{}", item.title)).mend;
             assert!(risk(item, &mend).is_none(), "{mend}");
+        }
+        for (title, spec) in LOOK_SAFE {
+            let item = ITEMS.iter().find(|it| it.title.starts_with(title)).unwrap();
+            let mend = risk(item, spec).unwrap_or_else(|| panic!("{spec}")).mend;
+            assert_eq!(mend.starts_with("observers"), spec.contains("observers"));
         }
     }
 }

@@ -1,7 +1,12 @@
 //! The production checklist. A test makes `docs/production.md` from it. No I/O.
 
+use k8s_openapi::api::core::v1::{ResourceRequirements, TopologySpreadConstraint};
+use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use node_core::budget;
 use operator_model::crd::ZooKeeperEnsemble;
+use operator_model::crd::access::Opening;
+use operator_model::crd::tls::ClientsTls;
 use operator_model::wanted::valid_spec::ValidSpec;
 use operator_model::wanted::validate::bytes;
 
@@ -98,21 +103,31 @@ impl Subject<'_> {
         follow.any(|it| it.secret_name.is_some() && !it.allow_promotion)
     }
 
-    fn limit(
-        &self,
-        resource: &str,
-    ) -> Option<&k8s_openapi::apimachinery::pkg::api::resource::Quantity> {
+    /// The first risk in the resources of a role that runs. `check` mends the field `resources`,
+    /// which is the role's own if it has one.
+    fn resources(&self, check: impl Fn(&ResourceRequirements) -> Option<Risk>) -> Option<Risk> {
         let spec = &self.ensemble.spec;
-        let own = match self.is_reader() {
-            true => &spec.observers.resources,
-            false => &spec.voters.resources,
-        };
-        own.as_ref()
-            .or(spec.resources.as_ref())?
-            .limits
-            .as_ref()?
-            .get(resource)
+        let roles = [
+            ("voters", !self.is_reader(), &spec.voters.resources),
+            (
+                "observers",
+                self.spec.observers.replicas > 0,
+                &spec.observers.resources,
+            ),
+        ];
+        let mut running = roles.into_iter().filter(|(_, runs, _)| *runs);
+        running.find_map(|(role, _, own)| match own {
+            None => check(&spec.resources.clone().unwrap_or_default()),
+            Some(own) => check(own).map(|it| Risk {
+                mend: format!("{role}: {{{}}}", it.mend),
+                ..it
+            }),
+        })
     }
+}
+
+fn limit<'a>(resources: &'a ResourceRequirements, name: &str) -> Option<&'a Quantity> {
+    resources.limits.as_ref()?.get(name)
 }
 
 fn volumes(it: &Subject<'_>) -> Option<Risk> {
@@ -125,22 +140,37 @@ fn volumes(it: &Subject<'_>) -> Option<Risk> {
 }
 
 fn voters(it: &Subject<'_>) -> Option<Risk> {
-    let holds = it.spec.voters.replicas < 3 && !it.is_reader();
+    let (replicas, mend) = (it.spec.voters.replicas, "voters: {replicas: 3}");
+    let message = match replicas {
+        ..3 => "the loss of one voter stops it",
+        _ => "four voters survive no more than three, and not the loss of a zone with two",
+    };
     risk(
-        holds,
-        "the loss of one voter stops it",
-        "voters: {replicas: 3}",
+        (replicas < 3 || replicas == 4) && !it.is_reader(),
+        message,
+        mend,
     )
 }
 
 fn spread(it: &Subject<'_>) -> Option<Risk> {
+    const ZONE: &str = "topology.kubernetes.io/zone";
     const RULE: &str = "voters: {pod: {topologySpread: [{topologyKey: topology.kubernetes.io/zone, maxSkew: 1, minDomains: 3, whenUnsatisfiable: DoNotSchedule}]}}";
-    let spec = &it.ensemble.spec;
-    let placed = serde_json::json!([spec.pod, spec.voters.pod]).to_string();
-    let has_rule = placed.contains("DoNotSchedule") || placed.contains("requiredDuringScheduling");
+    let pod = &it.spec.voters.pod;
+    let spreads = |rule: &TopologySpreadConstraint| {
+        rule.topology_key == ZONE
+            && rule.max_skew == 1
+            && rule.min_domains >= Some(3)
+            && rule.when_unsatisfiable == "DoNotSchedule"
+    };
+    let apart = pod.affinity.iter().flat_map(|it| &it.pod_anti_affinity);
+    let mut apart = apart
+        .flat_map(|it| &it.required_during_scheduling_ignored_during_execution)
+        .flatten();
+    let has_rule = pod.topology_spread.iter().flatten().any(spreads)
+        || apart.any(|it| it.topology_key == ZONE);
     let found = it.condition("QuorumOnOneNode", "True");
     let found = found.or(it.condition("QuorumInOneZone", "True"));
-    let message = found.unwrap_or("nothing forces the voters apart");
+    let message = found.unwrap_or("nothing forces the voters into three zones");
     risk(
         (found.is_some() || !has_rule) && !it.is_reader(),
         message,
@@ -170,41 +200,82 @@ fn memory(it: &Subject<'_>) -> Option<Risk> {
     let size = it.ensemble.status.as_ref().and_then(|it| it.data_size);
     let tree = size.map_or(0, |it| it.tree_bytes.unsigned_abs() as usize);
     let needed = budget::advised_limit(tree);
-    let limit = it.limit("memory").and_then(bytes);
-    let message = match limit {
-        None => "it has no limit, so the kubelet may evict all members before any warning".into(),
-        Some(_) => format!(
-            "the limit is small for a tree of {}",
-            crate::output::size(tree as u64)
-        ),
-    };
     let mib = needed.div_ceil(1 << 20).next_power_of_two().max(256);
     let mend = format!("resources: {{requests: {{memory: {mib}Mi}}, limits: {{memory: {mib}Mi}}}}");
-    risk(
-        limit.is_none_or(|it| (it as usize) < needed),
-        &message,
-        &mend,
+    it.resources(
+        |resources| match limit(resources, "memory").and_then(bytes) {
+            None => risk(
+                true,
+                "it has no limit, so the kubelet may evict all members before any warning",
+                &mend,
+            ),
+            Some(limit) => {
+                let size = crate::output::size(tree as u64);
+                risk(
+                    (limit as usize) < needed,
+                    &format!("the limit is small for a tree of {size}"),
+                    &mend,
+                )
+            }
+        },
     )
 }
 
 fn cpu(it: &Subject<'_>) -> Option<Risk> {
-    let message = "its limit can pause all clients; keep only a request";
-    risk(
-        it.limit("cpu").is_some(),
-        message,
-        "resources: {requests: {cpu: 500m}}",
-    )
+    const MEND: &str = "resources: {requests: {cpu: 500m}}";
+    it.resources(|resources| {
+        let request = resources.requests.as_ref().and_then(|it| it.get("cpu"));
+        let has_request =
+            request.is_some_and(|it| it.0.contains(|digit| ('1'..='9').contains(&digit)));
+        let throttled = "its limit can pause all clients; remove limits.cpu, and keep a request";
+        risk(limit(resources, "cpu").is_some(), throttled, MEND).or_else(|| {
+            risk(
+                !has_request,
+                "without a request of its own, busy neighbours can starve it",
+                MEND,
+            )
+        })
+    })
 }
 
 fn callers(it: &Subject<'_>) -> Option<Risk> {
     let spec = &it.ensemble.spec;
-    let is_open = !spec.network_policy.enabled || it.condition("OpenToAll", "True").is_some();
-    let mend = "networkPolicy: {enabled: true, ownNamespace: true}";
-    risk(
-        is_open && spec.tls.is_none(),
-        "every pod of the cluster may connect",
-        mend,
-    )
+    let recorded = it
+        .ensemble
+        .status
+        .as_ref()
+        .and_then(|it| it.clients.as_ref());
+    let closed_by_default = recorded.map_or(spec.take_over.is_none(), |it| it.closed_by_default);
+    let is_everyone = |peer: &NetworkPolicyPeer| {
+        let selectors = [&peer.namespace_selector, &peer.pod_selector];
+        peer.ip_block
+            .as_ref()
+            .is_some_and(|it| it.cidr.ends_with("/0"))
+            || peer.namespace_selector.is_some()
+                && selectors
+                    .into_iter()
+                    .flatten()
+                    .all(|it| *it == Default::default())
+    };
+    let (message, mend) = match spec.opening(closed_by_default) {
+        Some(Opening::ServiceExposed) => (
+            "whoever reaches its Service may connect",
+            "networkPolicy: {clients: [{ipBlock: {cidr: 10.1.0.0/16}}]}",
+        ),
+        Some(_) => (
+            "every pod of the cluster may connect",
+            "networkPolicy: {enabled: true, ownNamespace: true}",
+        ),
+        None if spec.network_policy.clients.iter().any(is_everyone) => (
+            "networkPolicy.clients admits everyone",
+            "tls: {clients: Required, allowAnonymousClients: false}",
+        ),
+        None => return None,
+    };
+    let mut tls = spec.tls.iter();
+    let needs_certificate =
+        tls.any(|it| it.clients == ClientsTls::Required && !it.allow_anonymous_clients);
+    risk(!needs_certificate, message, mend)
 }
 
 fn backup(it: &Subject<'_>) -> Option<Risk> {

@@ -49,7 +49,10 @@ pub(crate) fn entry(text: &str) -> Result<Acl> {
         .and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once(':')?)));
     let (scheme, (id, letters)) = parts
         .context("an entry of an ACL is SCHEME:ID:RIGHTS, such as world:anyone:r or auth::cdrwa")?;
-    let mut perms = 0;
+    let (letters, others) = letters.split_once('+').unwrap_or((letters, "0"));
+    let mut perms: i32 = others
+        .parse()
+        .context("after + come further bits as a number")?;
     for letter in letters.chars() {
         let right = perms::LETTERS.iter().find(|(known, _)| *known == letter);
         perms |= right.with_context(|| format!("{letter:?} is no right: use c (create), d (delete), r (read), w (write) and a (admin)"))?.1;
@@ -80,11 +83,16 @@ fn show(entry: &Acl) -> String {
     format!("{}:{}:{}", entry.id.scheme, entry.id.id, letters(entry))
 }
 
+/// Servers store bits that are no right, too. Those follow as a number, so that a copy has them.
 fn letters(entry: &Acl) -> String {
     let rights = perms::LETTERS
         .iter()
         .filter(|(_, bit)| entry.perms & bit != 0);
-    rights.map(|(letter, _)| letter).collect()
+    let letters = String::from_iter(rights.map(|(letter, _)| letter));
+    match entry.perms & !perms::ALL {
+        0 => letters,
+        others => format!("{letters}+{others}"),
+    }
 }
 
 pub(crate) fn show_all(acl: &[Acl]) -> Vec<String> {

@@ -28,7 +28,7 @@ fn plant(stage: &Stage, top: &str, random: &mut fastrand::Rng) {
             let (scheme, id) = IDS[random.usize(..IDS.len())];
             let (scheme, id) = (scheme.into(), id.into());
             Acl {
-                perms: random.i32(0..32),
+                perms: random.i32(0..128),
                 id: Id { scheme, id },
             }
         };

@@ -96,12 +96,16 @@ pub(super) fn status(output: Output, place: &Place, ensemble: &ZooKeeperEnsemble
     let verdict = verdict_at(place, ensemble);
     match output.is_json() {
         true => as_json(ensemble, &verdict)?,
-        false => as_text(headline(ensemble, &verdict)?, &place.arguments(ensemble))?,
+        false => as_text(
+            headline(ensemble, &verdict)?,
+            &verdict,
+            &place.arguments(ensemble),
+        )?,
     }
     refuse_stale(&verdict)
 }
 
-fn as_text(status: &ZooKeeperEnsembleStatus, target: &str) -> Result<()> {
+fn as_text(status: &ZooKeeperEnsembleStatus, verdict: &Verdict, target: &str) -> Result<()> {
     let (summary, changes) = (&status.summary, &status.leader_changes);
     let backup = backup_words(status);
     let current = status.members.iter().filter(|it| it.lag == Some(0));
@@ -125,6 +129,10 @@ fn as_text(status: &ZooKeeperEnsembleStatus, target: &str) -> Result<()> {
         ("zxid", cell(foremost.and_then(|it| it.zxid.as_ref()))),
         ("clients", cell(status.connect_string.as_ref())),
         ("backup", backup),
+        (
+            "observed",
+            cell(verdict.age_seconds.map(|it| format!("{it} s ago"))),
+        ),
         ("plan", status.plan.summary.clone()),
     ];
     let last_change = changes.history.last().map(|it| {

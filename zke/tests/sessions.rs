@@ -85,3 +85,51 @@ fn history_names_who_has_deleted_a_node_and_a_name_stays_text() {
         "{listed}"
     );
 }
+
+#[test]
+fn a_dead_client_is_found_by_its_lock_its_user_and_its_time() {
+    const KEYS: &str = "tickTime=500\nminSessionTimeout=4000\n";
+    let mut stage = Stage::without_server();
+    stage.start(KEYS);
+    let (mut stream, id) = connect(&stage);
+    let address = stream.local_addr().unwrap().to_string();
+    let numbers = |all: &[i32]| Vec::from_iter(all.iter().flat_map(|it| it.to_be_bytes()));
+    let text = |it: &str| [numbers(&[it.len() as i32]), it.into()].concat();
+    let mut call = |parts: &[Vec<u8>]| {
+        let request = parts.concat();
+        stream
+            .write_all(&[numbers(&[request.len() as i32]), request].concat())
+            .unwrap();
+        let mut size = [0; 4];
+        stream.read_exact(&mut size).unwrap();
+        stream
+            .read_exact(&mut vec![0; u32::from_be_bytes(size) as usize])
+            .unwrap();
+    };
+    call(&[numbers(&[-4, 100, 0]), text("digest"), text("holder:x")]);
+    for n in 1..=30 {
+        let open = [numbers(&[0, 1, 31]), text("world"), text("anyone")].concat();
+        call(&[
+            numbers(&[n, 1]),
+            text(&format!("/lock{n}")),
+            open,
+            numbers(&[1]),
+        ]);
+    }
+    drop(stream);
+    assert!(stage.ok("zke --super lock /lock1").contains(&address));
+    assert!(
+        stage
+            .ok("zke --super sessions --since 1h --user holder")
+            .contains(&id)
+    );
+    let end = wait_for_end(&stage, &id);
+    let events = end["timeline"].as_array().unwrap();
+    assert!(events.iter().any(|it| it["event"] == "login"), "{end}");
+    for n in 1..=30 {
+        let listed = stage.ok(&format!("zke --super sessions --since 1h --path lock{n}/"));
+        assert!(listed.contains(&id), "{listed}");
+    }
+    assert_eq!(stage.run("zke --super sessions --pod x").0, 2);
+    assert_eq!(stage.run("zke --super sessions --address localhost").0, 2);
+}

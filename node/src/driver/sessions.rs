@@ -7,7 +7,7 @@ use node_core::proto::client::OpCode;
 use node_core::proto::txn::TxnHeader;
 use node_core::replica::tree::DataTree;
 use node_core::zxid::SessionId;
-use zoo::sessions::{Cause, Event, Line};
+use zoo::sessions::{CUT, Cause, Event, Line};
 
 use crate::clients::outbox::Connection;
 use crate::clients::seen::{now_ms, with_line};
@@ -73,10 +73,7 @@ impl Departures {
     ) {
         let (session, [young, old]) = (header.session, &mut self.generations);
         let departure = young.remove(&session).or_else(|| old.remove(&session));
-        let paths = tree.some_ephemerals(session).take(PATHS);
-        let paths = String::from_iter(
-            paths.map(|it| format!("\t{}", &it[..it.floor_char_boundary(PATH_BYTES)])),
-        );
+        let paths = list(tree.some_ephemerals(session));
         // The requests of clients begin with 1.
         let event = if header.cxid == 0 {
             Event::Expired
@@ -110,6 +107,19 @@ impl Departures {
             }
         }
     }
+}
+
+/// The first paths, as a line has them.
+fn list(mut paths: impl Iterator<Item = String>) -> String {
+    let (mut text, mut is_cut) = (String::new(), false);
+    for path in paths.by_ref().take(PATHS) {
+        is_cut |= path.len() > PATH_BYTES;
+        text.extend(["\t", &path[..path.floor_char_boundary(PATH_BYTES)]]);
+    }
+    if is_cut || paths.next().is_some() {
+        text += CUT;
+    }
+    text
 }
 
 /// Notes something about the server itself.

@@ -19,9 +19,11 @@ use node_core::replica::click_house::FLAGS_PATH;
 use node_core::replica::read::{self, Caller, PlainRead};
 use node_core::replica::watch::WatchTable;
 use node_core::zxid::Zxid;
+use zoo::sessions::Event;
 
 use crate::clients::memory::Part;
 use crate::clients::outbox::{Connection, Outbox};
+use crate::clients::seen;
 use crate::metrics::tally::Reads;
 use crate::shared::Shared;
 
@@ -370,11 +372,19 @@ pub(super) fn add_identities(shared: &Shared, connection: &Connection, mut new: 
         && new
             .iter()
             .all(|id| name_len(id) <= limits::CREDENTIAL_BYTES);
-    match fits {
-        true => *connection.ids.lock() = ids.iter().cloned().chain(new).collect(),
-        false => shared.metrics.reached(Limit::Identities, &connection.peer),
+    if !fits {
+        shared.metrics.reached(Limit::Identities, &connection.peer);
+        return false;
     }
-    fits
+    let is_nameless = connection.session().0 != 0 && seen::user_of(connection).is_empty();
+    *connection.ids.lock() = ids.iter().cloned().chain(new).collect();
+    // If this server is killed, no later line has the name.
+    if is_nameless && !seen::user_of(connection).is_empty() {
+        seen::with_line(connection, Event::Login, seen::now_ms(), |it| {
+            shared.journal.add(&it)
+        });
+    }
+    true
 }
 
 /// Counts and logs a read that was refused. A `multiRead` has no `path`.

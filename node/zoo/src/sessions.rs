@@ -3,6 +3,9 @@
 
 use std::fmt;
 
+/// Follows a list of paths that is not complete.
+pub const CUT: &str = "\t…";
+
 /// What a server has seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Event {
@@ -14,6 +17,8 @@ pub enum Event {
     Overflow,
     /// A client has got or resumed its session here.
     Connected,
+    /// It has given its first name.
+    Login,
     /// It is connected now. This line is not stored.
     Present,
     /// Its connection has ended from the client's side.
@@ -27,11 +32,12 @@ pub enum Event {
 }
 
 impl Event {
-    const WORDS: [(Self, &str); 9] = [
+    const WORDS: [(Self, &str); 10] = [
         (Self::Started, "started"),
         (Self::Role, "role"),
         (Self::Overflow, "overflow"),
         (Self::Connected, "connected"),
+        (Self::Login, "login"),
         (Self::Present, "present"),
         (Self::Broke, "broke"),
         (Self::Dropped, "dropped"),
@@ -102,6 +108,12 @@ impl<'a> Line<'a> {
             user: fields.next()?,
             rest: fields.next()?,
         })
+    }
+
+    /// True if more nodes have gone than `rest` names, or with longer paths.
+    #[must_use]
+    pub fn is_cut(&self) -> bool {
+        self.rest.ends_with(CUT)
     }
 
     /// The paths in `rest`. No path has a tab.

@@ -34,8 +34,16 @@ impl Lock {
         }
         let addresses = match view {
             View::Live(_) if cx.login.is_super => {
-                let clients = crate::sessions::clients(cx, i64::MAX).await?.into_iter();
-                clients.map(|(id, it)| (format!("{id:#x}"), it)).collect()
+                let mut clients = crate::sessions::clients(cx, i64::MAX).await?;
+                let owner = |it: &Entry| it.stat.ephemeral_owner.cast_unsigned();
+                // A client that has just died is only in the journal.
+                if !queue.iter().all(|it| clients.contains_key(&owner(it))) {
+                    clients = crate::sessions::clients(cx, 0).await?;
+                }
+                clients
+                    .into_iter()
+                    .map(|(id, it)| (format!("{id:#x}"), it))
+                    .collect()
             }
             View::Live(_) => addresses(&cx.servers().await?).await?,
             View::Stored(..) => HashMap::new(),

@@ -8,6 +8,8 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use node_backup::Ensemble;
 use node_client::{ErrorCode, Request, Response};
+use node_core::quorum::config::QuorumConfig;
+use node_core::zxid::ServerId;
 use zoo::sessions::{Cause, Event, Line, end_of};
 
 use crate::context::{self, Context};
@@ -19,6 +21,8 @@ pub(crate) struct Journals {
     members: Vec<(String, String)>,
     /// False if a member has not answered.
     pub(super) is_whole: bool,
+    /// The ids in the membership for which nobody has answered.
+    pub(super) unheard: Vec<ServerId>,
     /// The sessions that have fetched them.
     own: Vec<u64>,
 }
@@ -41,11 +45,13 @@ impl Journals {
         addresses.dedup();
         let texts = join_all(addresses.iter().map(|it| fetch(&servers, it, since_ms))).await;
         let (mut members, mut own, all) = (Vec::new(), Vec::new(), addresses.len());
+        let mut unheard = Vec::new();
         for (address, text) in addresses.into_iter().zip(texts) {
             let name = cx.reach.as_ref().and_then(|it| it.names.get(&address));
             let name = name.cloned().unwrap_or(address);
             match text {
-                Ok((session, text)) => {
+                Ok((session, membership, text)) => {
+                    unheard = membership;
                     own.push(session);
                     members.push((name, text));
                 }
@@ -56,8 +62,14 @@ impl Journals {
                 Err(error) => output::warn(format!("the clients of {name} are missing: {error:#}")),
             }
         }
-        ensure!(!members.is_empty(), "no member has sent its journal");
+        ensure!(
+            !members.is_empty(),
+            "no member has sent its journal. That needs a session, and so a quorum"
+        );
+        // A session's id begins with that of its server.
+        unheard.retain(|id| own.iter().all(|it| (it >> 56) as u8 != id.0 as u8));
         Ok(Self {
+            unheard,
             is_whole: members.len() == all,
             members,
             own,
@@ -131,15 +143,24 @@ impl<'a> Story<'a> {
         line.into_iter().flat_map(Line::paths).collect()
     }
 
+    pub(super) fn is_cut(&self) -> bool {
+        self.lines.iter().any(Line::is_cut)
+    }
+
     pub(super) fn is_present(&self) -> bool {
         self.end.is_none() && self.lines.iter().any(|it| it.event == Event::Present)
     }
 }
 
-async fn fetch(servers: &Servers, address: &str, since_ms: i64) -> Result<(u64, String)> {
+/// The session that has asked, the membership, and the journal.
+async fn fetch(
+    servers: &Servers,
+    address: &str,
+    since_ms: i64,
+) -> Result<(u64, Vec<ServerId>, String)> {
     let session = servers.only(address).await?;
     let pages = async {
-        let (mut cursor, mut text) = (0, String::new());
+        let (config, mut cursor, mut text) = (session.config(), 0, String::new());
         loop {
             let reply = session.request(Request::ReadSessions { cursor, since_ms });
             let Response::Token(Some(mut page)) = reply.await? else {
@@ -148,13 +169,26 @@ async fn fetch(servers: &Servers, address: &str, since_ms: i64) -> Result<(u64, 
             cursor = page.try_get_i64().context("its answer is cut off")?;
             text += &String::from_utf8_lossy(&page);
             if cursor == 0 {
-                return Ok((session.ticket().id.0.cast_unsigned(), text));
+                let membership = member_ids(&config.await?.0)?;
+                return Ok((session.ticket().id.0.cast_unsigned(), membership, text));
             }
         }
     };
     let fetched = pages.await;
     context::close(session).await;
     fetched
+}
+
+/// A standalone server has none.
+fn member_ids(config: &[u8]) -> Result<Vec<ServerId>> {
+    let text = String::from_utf8_lossy(config);
+    if !text.contains("server.") {
+        return Ok(Vec::new());
+    }
+    Ok(QuorumConfig::parse(&text)?
+        .members()
+        .map(|it| it.0)
+        .collect())
 }
 
 fn is_denied(error: &anyhow::Error) -> bool {

@@ -3,6 +3,7 @@
 mod journals;
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -29,7 +30,7 @@ pub(crate) struct Sessions {
     pod: Option<String>,
     /// Only those of this IP address
     #[arg(long, value_name = "IP")]
-    address: Option<String>,
+    address: Option<IpAddr>,
     /// Only those of this user
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
@@ -55,44 +56,66 @@ struct Row<'a> {
     ended_ms: Option<i64>,
     cause: Option<&'static str>,
     nodes: Vec<&'a str>,
+    has_more_nodes: bool,
 }
 
 impl Sessions {
     pub(crate) async fn run(self, cx: &mut Context) -> Result<()> {
         cx.refuse_point()?;
-        let since_ms = self.session.map_or(self.since.unwrap_or(i64::MAX), |_| 0);
-        let all;
-        let recent = Journals::fetch(cx, since_ms).await?;
-        let (mut journals, mut stories) = (&recent, recent.stories());
-        let lacks_start = |it: &Story<'_>| it.end.is_some_and(|it| it.1 == Cause::Unknown);
-        if since_ms > 0 && journals.is_whole && stories.values().any(lacks_start) {
-            all = Journals::fetch(cx, 0).await?;
-            (journals, stories) = (&all, all.stories());
-        }
-        match self.session {
-            Some(id) => timeline(cx, id, &stories).await?,
-            None => self.list(cx, &stories).await?,
-        }
+        // The lines that tell how a session has ended may be of any age.
+        let is_past = self.session.is_some() || self.since.is_some();
+        let journals = Journals::fetch(cx, if is_past { 0 } else { i64::MAX }).await?;
+        let stories = journals.stories();
+        let shown = match self.session {
+            Some(id) => timeline(cx, id, &stories).await,
+            None => self.list(cx, &stories).await,
+        };
         cx.note_sites();
         ensure!(journals.is_whole, "some members have not answered");
-        Ok(())
+        let unheard = Vec::from_iter(journals.unheard.iter().map(ToString::to_string));
+        ensure!(
+            unheard.is_empty(),
+            "the clients of server {} are missing. Give -e, or all members to -s",
+            unheard.join(", ")
+        );
+        shown
     }
 
     async fn list(&self, cx: &mut Context, stories: &HashMap<u64, Story<'_>>) -> Result<()> {
+        let has_pods = cx.reach.as_ref().is_some_and(|it| it.pods.is_some());
+        ensure!(
+            has_pods || self.pod.is_none(),
+            Exit::Usage.because("--pod needs -e with an ensemble on Kubernetes. Use --address")
+        );
+        let top = self.path.as_ref().map(|it| cx.path(it)).transpose()?;
+        let top = top.map(|it| cx.root.enter(&it));
+        // Between its connection's end and its own, a session still has its locks.
         let is_recent = |it: &Story<'_>| {
-            self.since
-                .zip(it.end)
-                .is_some_and(|(since, end)| end.0 >= since)
+            let last_ms = it
+                .end
+                .map(|it| it.0)
+                .or(it.lines.last().map(|it| it.time_ms));
+            self.since.is_some() && last_ms >= self.since
         };
         let listed = stories
             .iter()
             .filter(|(id, it)| **id != 0 && (it.is_present() || is_recent(it)));
         let rows = listed.map(|(id, story)| Row::of(*id, story));
         let mut rows = Vec::from_iter(rows.filter(|it| self.admits(it)));
+        let has_node = |row: &Row<'_>| {
+            top.iter()
+                .all(|top| row.nodes.iter().any(|it| is_within(it, top)))
+        };
+        rows.retain(|it| it.has_more_nodes || has_node(it));
         name_pods(cx, &mut rows).await;
         let has_pod = |row: &Row<'_>, text: &String| row.pod.iter().any(|it| it.contains(text));
         rows.retain(|row| self.pod.iter().all(|text| has_pod(row, text)));
         rows.sort_by_key(|it| (it.ended_ms.unwrap_or(i64::MAX), it.connected_ms));
+        if !rows.iter().all(has_node) {
+            output::warn(
+                "a session with … had more nodes than are recorded, perhaps none at that path. `history PATH` tells",
+            );
+        }
         if cx.output.is_json() {
             let mut lines = Lines::default();
             rows.iter().try_for_each(|it| lines.json(it))?;
@@ -109,11 +132,11 @@ impl Sessions {
     }
 
     fn admits(&self, row: &Row<'_>) -> bool {
-        let has_node = |top: &String| row.nodes.iter().any(|it| is_within(it, top));
-        self.address.iter().all(|it| it == host(row.address))
+        self.address
+            .iter()
+            .all(|it| host(row.address).parse() == Ok(it.to_canonical()))
             && self.user.iter().all(|it| it == row.user)
             && self.cause.iter().all(|it| Some(it.name()) == row.cause)
-            && self.path.iter().all(has_node)
     }
 }
 
@@ -131,6 +154,7 @@ impl<'a> Row<'a> {
             ended_ms: story.end.map(|it| it.0),
             cause: story.end.map(|it| it.1.name()),
             nodes: story.paths(),
+            has_more_nodes: story.is_cut(),
         }
     }
 
@@ -143,7 +167,7 @@ impl<'a> Row<'a> {
             self.member,
             &self.ended_ms.map(time::local).unwrap_or_default(),
             self.cause.unwrap_or_default(),
-            &self.nodes.join(" "),
+            &(self.nodes.join(" ") + if self.has_more_nodes { " …" } else { "" }),
         ];
         cells
             .map(|it| if it.is_empty() { "-" } else { it }.into())
@@ -171,7 +195,7 @@ async fn timeline(cx: &mut Context, id: u64, stories: &HashMap<u64, Story<'_>>) 
     let all = [Some(story), stories.get(&0)].into_iter().flatten();
     let mut lines = Vec::from_iter(all.flat_map(|it| it.lines.iter().zip(&it.members)));
     lines.retain(|(line, _)| line.session == id || life.contains(&line.time_ms));
-    lines.sort_by_key(|(line, _)| line.time_ms);
+    lines.sort_by_key(|(line, _)| (line.event == Event::Present, line.time_ms));
     if cx.output.is_json() {
         let event = |(line, member): &(&Line<'_>, &&str)| serde_json::json!({"timeMs": line.time_ms, "member": member, "event": line.event.word(), "message": words(line)});
         let mut json = serde_json::json!(rows[0]);
@@ -200,6 +224,7 @@ fn words(line: &Line<'_>) -> String {
             "{address} has connected, with a timeout of {} ms",
             line.timeout_ms
         ),
+        Event::Login => format!("it has logged in as {}", line.user),
         Event::Present => format!("{address} is still connected"),
         Event::Broke => {
             format!("the connection of {address} broke, {silent_s:.1} s after its last sign")

@@ -55,6 +55,9 @@ impl Roles {
             && (is_voter || config.is_voter(from))
         {
             let differs = !config.same_members(cx.core.configs.committed());
+            if let Some(card) = &n.card {
+                cx.core.learn_seats(card.ensemble, &card.seats, cx.effects);
+            }
             cx.core.activate_config(config.into(), cx.effects);
             if differs {
                 self.look(cx, "received a newer configuration".into());

@@ -130,6 +130,7 @@ pub(crate) struct Disk {
     pub(crate) is_spoilt: bool,
     /// True if a file was ever corrupted.
     pub(crate) has_rotted: bool,
+    pub(crate) has_identity_rotted: bool,
     /// The end of the history read at the last start. A snapshot can be ahead of a log that has
     /// lost its end.
     read: Zxid,
@@ -578,6 +579,7 @@ impl Disk {
         let Some(path) = rng.pick(&paths.iter().collect::<Vec<_>>()) else {
             return String::new();
         };
+        self.has_identity_rotted |= path.ends_with(node_storage::identity::FILE);
         let (place, kind) = (rng.next() as usize, rng.range(0, 3));
         self.sim.rot(path, |bytes| {
             let Some(at) = place.checked_rem(bytes.len()) else {

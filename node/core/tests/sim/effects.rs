@@ -10,6 +10,8 @@ use crate::world::events::Event;
 
 impl World {
     pub(crate) fn execute_locally(&mut self, id: ServerId, effect: Effect) {
+        // A disk whose identity has rotted cannot show that the seat is its own.
+        let is_nameless = matches!(effect, Effect::Dropped { learner: Some(learner), cause: DropCause::Superseded } if self.nodes[&learner].disk.has_identity_rotted);
         let node = self.nodes.get_mut(&id).unwrap();
         match effect {
             Effect::InstallSnapshot {
@@ -47,7 +49,7 @@ impl World {
             Effect::Dropped {
                 cause: cause @ (DropCause::ForeignDisk | DropCause::Superseded),
                 ..
-            } if !self.has_slips => {
+            } if !self.has_slips && !is_nameless => {
                 panic!("{id} raises a false alarm: {cause:?}")
             }
             Effect::Dropped { learner, cause } => node.dropped.push((learner, cause)),

@@ -185,6 +185,19 @@ fn a_leader_knows_the_origin_of_an_epoch_in_which_it_never_served() {
     run_all(1451..1452, None, |seed| slips::run(seed, false));
 }
 
+/// A voter that has missed a replacement hears of a smaller membership, and then meets the old
+/// disk.
+#[test]
+fn a_configuration_in_a_vote_brings_its_seats_along() {
+    run_all(13305..13306, None, |seed| slips::run(seed, false));
+}
+
+/// The identity of a superseded disk rots, and it would complete a stale candidate's quorum.
+#[test]
+fn a_disk_without_an_id_has_no_seat_that_has_changed_hands() {
+    run_all(16553..16554, None, |seed| slips::run(seed, false));
+}
+
 #[test]
 fn no_safeguard_accuses_the_innocent() {
     let traced = setting("SIM_TRACE").is_some();

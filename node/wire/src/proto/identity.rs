@@ -118,6 +118,13 @@ impl Identity {
         seat.map_or(0, |seat| seat.generation)
     }
 
+    /// True if this disk's generation can be compared with those of that ensemble. One without an
+    /// id has the first.
+    #[must_use]
+    pub fn may_be_of(&self, ensemble: EnsembleId) -> bool {
+        self.ensemble.number == 0 || self.ensemble.is_same_as(ensemble)
+    }
+
     /// Gives a seat to a generation.
     pub fn seat(&mut self, id: ServerId, generation: i64) {
         self.seats.retain(|seat| seat.id != id);
@@ -130,7 +137,7 @@ impl Identity {
 
 record! {
     /// What a vote tells about its sender's own disk.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct Card {
         /// Its ensemble.
         pub ensemble: EnsembleId,
@@ -138,6 +145,8 @@ record! {
         pub position: Zxid,
         /// True if its files are a copy.
         pub is_copy: bool,
+        /// What it knows of the voters' seats.
+        pub seats: Vec<Seat>,
     }
 }
 

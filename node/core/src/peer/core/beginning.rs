@@ -24,7 +24,7 @@ impl PeerCore {
     /// had at its election, so without a card its epoch must do.
     pub(crate) fn leads_with_too_little(&self, leader: &Notification) -> bool {
         let floor = self.floor();
-        match leader.card {
+        match &leader.card {
             Some(card) => card.position < floor,
             None => leader.peer_epoch < floor.epoch(),
         }
@@ -37,6 +37,7 @@ impl PeerCore {
         } else if !is_first && self.history_state == HistoryState::Copied {
             let position = n
                 .card
+                .as_ref()
                 .map_or(Vote::from(n).position(), |card| card.position);
             self.loss.positions.insert(from, position);
         }

@@ -12,7 +12,7 @@ use crate::peer::core::PeerCore;
 use crate::peer::core::history_state::HistoryState;
 use crate::peer::effect::{Effect, Effects};
 use crate::proto::election::{Notification, PeerState};
-use crate::proto::identity::{Card, EnsembleId, Identity, IdentityMessage, Origin};
+use crate::proto::identity::{Card, EnsembleId, Identity, IdentityMessage, Origin, Seat};
 use crate::proto::quorum::Packet;
 use crate::zxid::{ServerId, Time, Zxid};
 
@@ -75,6 +75,7 @@ impl PeerCore {
             ensemble: self.identities.own.ensemble,
             position: self.position(),
             is_copy: self.loss.is_copy,
+            seats: self.seats_of_voters(),
         }
     }
 
@@ -96,11 +97,11 @@ impl PeerCore {
         n: &Notification,
         effects: &mut Effects,
     ) -> bool {
-        let Some(card) = n.card else {
+        let Some(card) = &n.card else {
             self.identities.cards.remove(&from);
             return true;
         };
-        self.identities.cards.insert(from, card);
+        self.identities.cards.insert(from, card.clone());
         if self.is_foreign(card.ensemble) {
             self.explain_foreign(from, card.ensemble, effects);
             return false;
@@ -127,14 +128,35 @@ impl PeerCore {
         ), effects);
     }
 
-    /// The identity for a leader. It has no room for more than the voters' seats.
-    pub(crate) fn greeting_identity(&self) -> Identity {
+    /// With this server's own.
+    fn seats_of_voters(&self) -> Vec<Seat> {
         let mut seats = self.identities.own.seats.clone();
         seats.retain(|seat| seat.id == self.my_id || self.configs.is_voter(seat.id));
+        seats
+    }
+
+    /// Notes the later seats of a server from which this one takes a configuration. In that, this
+    /// server and an old disk may be a quorum, although they were none when the seat changed hands.
+    pub(crate) fn learn_seats(&mut self, of: EnsembleId, seats: &[Seat], effects: &mut Effects) {
+        let mut own = self.identities.own.clone();
+        self.merge_seats(&mut own, of, seats);
+        self.set_identity(own, effects);
+    }
+
+    fn merge_seats(&self, own: &mut Identity, of: EnsembleId, seats: &[Seat]) {
+        if own.ensemble.is_same_as(of) {
+            for seat in seats.iter().filter(|seat| seat.id != self.my_id) {
+                own.seat(seat.id, seat.generation.max(own.generation(seat.id)));
+            }
+        }
+    }
+
+    /// The identity for a leader. It has no room for more than the voters' seats.
+    pub(crate) fn greeting_identity(&self) -> Identity {
         let mut identity = Identity {
             ensemble: self.identities.own.ensemble,
             lineage: Vec::new(),
-            seats,
+            seats: self.seats_of_voters(),
             session_key: self.identities.own.session_key,
         };
         if !self.is_whole() {
@@ -208,10 +230,8 @@ impl PeerCore {
         if own.ensemble.is_same_as(theirs.ensemble) && own.session_key.bytes().is_none() {
             own.session_key = theirs.session_key;
         }
-        if own.ensemble.is_same_as(theirs.ensemble) && !mutant!(LeaderAsksNobodyForSeats) {
-            for seat in theirs.seats.iter().filter(|seat| seat.id != self.my_id) {
-                own.seat(seat.id, seat.generation.max(own.generation(seat.id)));
-            }
+        if !mutant!(LeaderAsksNobodyForSeats) {
+            self.merge_seats(&mut own, theirs.ensemble, &theirs.seats);
         }
         self.set_identity(own, effects)
     }
@@ -266,14 +286,24 @@ impl PeerCore {
             .identities
             .granted
             .or(self.is_whole().then(|| own.generation(me)))?;
-        let is_outdated = own.ensemble.is_same_as(theirs.ensemble) && held < theirs.generation(me);
+        let is_outdated = own.may_be_of(theirs.ensemble) && held < theirs.generation(me);
         if !is_outdated || self.is_standby() || mutant!(TwinsCount) {
             return None;
+        }
+        // Data without an id may be another ensemble's.
+        let has_id = own.ensemble.number != 0;
+        if !has_id && self.history.last() > Zxid::ZERO {
+            self.keep_history(self.history.last(), true, effects);
         }
         self.history_state = HistoryState::Lost;
         self.loss.forget_promises(now, &self.timing);
         (self.identities.granted, self.identities.is_superseded) = (None, true);
-        let why = format!("another disk has taken the place of server {me}");
+        let why = match has_id {
+            true => format!("another disk has taken the place of server {me}"),
+            false => format!(
+                "this disk has no identity, and another may have taken the place of server {me}"
+            ),
+        };
         effects.push(Effect::NotVoting(format!(
             "{why}, so this one counts no more. If a second process runs with this id, stop one of them. Whichever stays gets the leader's data, and then the vote"
         )));

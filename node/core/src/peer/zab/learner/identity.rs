@@ -27,6 +27,10 @@ impl Learner {
         match message {
             IdentityMessage::Record(leaders) => {
                 self.check_identity(cx, &leaders)?;
+                if !self.is_broadcasting() {
+                    cx.core
+                        .learn_seats(leaders.ensemble, &leaders.seats, cx.effects);
+                }
                 self.identity.offered = Some(leaders);
                 if self.is_broadcasting() {
                     self.adopt_identity(cx);

@@ -84,7 +84,7 @@ mod tests {
 
     #[rustfmt::skip]
     const LOOK_SAFE: [(&str, &str); 9] = [
-        ("Three or", "voters: {replicas: 4}"),
+        ("Three or", "voters: {replicas: 4}, allowEvenVoters: true"),
         ("A node", "pod: {topologySpread: [{topologyKey: kubernetes.io/hostname, maxSkew: 5, whenUnsatisfiable: DoNotSchedule}]}"),
         ("A node", "pod: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: topology.kubernetes.io/zone, operator: In, values: [a]}]}]}}}}"),
         ("Who may", "networkPolicy: {enabled: false}, tls: {clients: Optional}"),

@@ -5,7 +5,7 @@ mod notes;
 mod snapshots;
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use node_core::peer::effect::{Input, LogCommand};
 use node_core::proto::identity::Identity;
@@ -337,17 +337,35 @@ impl Disk {
         store::trust(&self.dirs, &self.marks, self.options.tree)
     }
 
-    /// Saves the identity in the background, and reports that. If it fails, the next change tries
-    /// again.
+    /// Saves the identity in the background, and reports that. It tries until that works: a
+    /// full disk may go on taking the log, for which room is reserved.
     pub fn note_identity(&self, identity: Identity) {
         self.identity.set(identity);
         let (file, report) = (self.identity.clone(), self.report.clone());
-        // The directory must stay locked until the file is written.
-        let dirs = self.dirs.clone();
-        tokio::task::spawn_blocking(move || match file.save() {
-            Ok(saved) => report.send(Message::Peer(Input::IdentityNoted(Box::new(saved)))),
-            Err(error) => {
-                tracing::warn!(%error, dir = %dirs.data_dir().display(), "cannot note whose data this is. Until that works, this server does not help a new disk to get its vote");
+        let dirs = Arc::downgrade(&self.dirs);
+        tokio::spawn(async move {
+            let mut has_failed = false;
+            // The directory must stay locked until the file is written.
+            while let Some(dirs) = dirs.upgrade() {
+                let file = file.clone();
+                let save = move || {
+                    let _locked = dirs;
+                    file.save()
+                };
+                // Only the end of the process cancels it.
+                let Ok(saved) = tokio::task::spawn_blocking(save).await else {
+                    return;
+                };
+                match saved {
+                    Ok(saved) => {
+                        return report.send(Message::Peer(Input::IdentityNoted(Box::new(saved))));
+                    }
+                    Err(error) if !std::mem::replace(&mut has_failed, true) => {
+                        tracing::warn!(%error, "cannot note whose data this is. Until that works, this server does not help a new disk to get its vote");
+                    }
+                    Err(_) => {}
+                }
+                tokio::time::sleep(Duration::from_millis(limits::IDENTITY_RETRY_MS)).await;
             }
         });
     }

@@ -32,6 +32,9 @@ pub const PROMOTION_EPOCHS: i64 = 100_000;
 /// that has parted from its own for a later state of it.
 pub const LINEAGE_EPOCHS: usize = 64;
 
+/// The pause before an identity that could not be saved is tried again.
+pub const IDENTITY_RETRY_MS: u64 = 200;
+
 /// How long a refused learner is kept waiting. Apache's would call again at once.
 pub const REFUSED_LEARNER_PAUSE: Duration = Duration::from_secs(3);
 

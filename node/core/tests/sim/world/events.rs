@@ -312,10 +312,15 @@ impl World {
     }
 
     fn save_identity(&mut self, id: ServerId, life: u64) {
-        if self.lives(id, life)
-            && let Some(saved) = self.nodes.get_mut(&id).unwrap().disk.save_identity()
-        {
-            self.step(id, Input::IdentityNoted(Box::new(saved)));
+        if !self.lives(id, life) {
+            return;
+        }
+        match self.nodes.get_mut(&id).unwrap().disk.save_identity() {
+            Some(saved) => self.step(id, Input::IdentityNoted(Box::new(saved))),
+            None => {
+                let at = self.now + node_core::limits::IDENTITY_RETRY_MS;
+                self.schedule(at, Event::SaveIdentity { node: id, life });
+            }
         }
     }
 

@@ -242,6 +242,12 @@ mutants! {
     CommitsAreDeleted,
     /// A history that has parted from a learner's passes for a later state of it.
     LineageIsIgnored,
+    /// A learner takes its leader's lineage only when it begins to serve.
+    LineageComesLate,
+    /// A server takes another's configuration without its seats.
+    ConfigComesWithoutSeats,
+    /// A leader believes that a disk without an identity holds its seat.
+    NamelessDiskHasAnySeat,
     /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a
     /// proposal before NEWLEADER.
     EarlyAck,

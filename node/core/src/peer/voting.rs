@@ -55,7 +55,11 @@ impl Roles {
             && (is_voter || config.is_voter(from))
         {
             let differs = !config.same_members(cx.core.configs.committed());
-            if let Some(card) = &n.card {
+            if let Some(card) = n
+                .card
+                .as_ref()
+                .filter(|_| !mutant!(ConfigComesWithoutSeats))
+            {
                 cx.core.learn_seats(card.ensemble, &card.seats, cx.effects);
             }
             cx.core.activate_config(config.into(), cx.effects);

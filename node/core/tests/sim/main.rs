@@ -35,6 +35,7 @@ mod moves;
 mod network;
 mod node;
 mod observer_masters;
+mod old_disks;
 mod order;
 mod policies;
 mod reconfig;
@@ -179,23 +180,19 @@ fn no_disk_copy_or_twin_replaces_the_data() {
     });
 }
 
-/// A voter takes over an epoch's history, and leads before that epoch's leader has let it serve.
 #[test]
 fn a_leader_knows_the_origin_of_an_epoch_in_which_it_never_served() {
-    run_all(1451..1452, None, |seed| slips::run(seed, false));
+    tell(&old_disks::NEVER_SERVED);
 }
 
-/// A voter that has missed a replacement hears of a smaller membership, and then meets the old
-/// disk.
 #[test]
 fn a_configuration_in_a_vote_brings_its_seats_along() {
-    run_all(13305..13306, None, |seed| slips::run(seed, false));
+    tell(&old_disks::SMALLER_MEMBERSHIP);
 }
 
-/// The identity of a superseded disk rots, and it would complete a stale candidate's quorum.
 #[test]
 fn a_disk_without_an_id_has_no_seat_that_has_changed_hands() {
-    run_all(16553..16554, None, |seed| slips::run(seed, false));
+    tell(&old_disks::LOST_IDENTITY);
 }
 
 #[test]

@@ -30,6 +30,7 @@ mod mirror;
 mod model;
 mod network;
 mod node;
+mod old_disks;
 mod order;
 mod reconfig;
 mod recorder;
@@ -79,6 +80,12 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::EarlyCommitsAreTakenBack, stories::LOST_ACK),
     (Mutant::PollsIgnoreEarlyCommits, repairs::FOLLOWERS_AHEAD),
     (Mutant::ObserversHearCommitsTwice, BEHIND_A_FOLLOWER),
+    (Mutant::LineageComesLate, old_disks::NEVER_SERVED),
+    (
+        Mutant::ConfigComesWithoutSeats,
+        old_disks::SMALLER_MEMBERSHIP,
+    ),
+    (Mutant::NamelessDiskHasAnySeat, old_disks::LOST_IDENTITY),
     (Mutant::RestartForgetsCopies, repairs::SPREAD),
     (
         Mutant::StoppingVoterStaysWitness,

@@ -19,7 +19,7 @@ use node_core::zxid::{Epoch, ServerId, Zxid};
 use node_storage::dirs::{self, DataDirs};
 use node_storage::files::{FileSystem, Open};
 use node_storage::simulated::{Keep, SimDisk};
-use node_storage::{kept, marks, recovery};
+use node_storage::{identity, kept, marks, recovery};
 
 use crate::faults::Fault;
 use crate::recovery::{is_settled_within, restart_all};
@@ -28,7 +28,7 @@ use crate::runner::{Outcome, run_seed};
 use crate::scenario::{RECOVERY_MS, Scenario, THREE, heal, recover, settle, write};
 use crate::world::{Setup, World};
 
-const FILES: &str = "/data/version-2";
+pub(crate) const FILES: &str = "/data/version-2";
 
 /// The disks that the administrator has lying about.
 #[derive(Default)]
@@ -224,13 +224,13 @@ fn restore_all_but_the_best(world: &mut World, shelf: &Shelf) {
 }
 
 /// The voters' disks at a quiet moment.
-struct Before {
-    disks: BTreeMap<ServerId, SimDisk>,
-    last: Zxid,
-    epoch: Epoch,
+pub(crate) struct Before {
+    pub(crate) disks: BTreeMap<ServerId, SimDisk>,
+    pub(crate) last: Zxid,
+    pub(crate) epoch: Epoch,
 }
 
-fn rest(world: &mut World) -> Before {
+pub(crate) fn rest(world: &mut World) -> Before {
     world.propose(world.leader().unwrap());
     world.run_for(300);
     let voters = world.config.voters();
@@ -248,6 +248,15 @@ fn all_voters_slip(world: &mut World, before: &Before, kind: u64) {
     let observer = *world.ids().last().unwrap();
     assert!(world.run_until(world.now + RECOVERY_MS, |w| w.nodes[&observer].disk.votes()));
     let newest = rest(world).last;
+    // A stalled disk may still hold up the note of this epoch's origin.
+    let is_noted = |w: &World| {
+        let noted = identity::read(&w.nodes[&observer].disk.sim.dir(FILES)).unwrap();
+        noted.lineage == w.peer(observer).identity().lineage
+    };
+    assert!(
+        world.run_until(world.now + 4000, is_noted),
+        "an origin is never noted"
+    );
     world.ids().into_iter().for_each(|id| world.stop(id, false));
     for (id, disk) in &before.disks {
         let files = if kind == 0 {
@@ -273,6 +282,11 @@ fn all_voters_slip(world: &mut World, before: &Before, kind: u64) {
         world.inflict(Fault::Resign);
         world.run_for(50);
     }
+    return_with_the_last_copy(world, observer, newest);
+}
+
+/// Starts the observer, which must keep its history up to `newest`.
+pub(crate) fn return_with_the_last_copy(world: &mut World, observer: ServerId, newest: Zxid) {
     world.start(observer);
     let follows = |w: &World| w.nodes[&observer].serving && w.nodes[&observer].disk.is_idle();
     assert!(

@@ -49,7 +49,10 @@ impl Leader {
         }
         let own = cx.core.identities.own.clone();
         if let Some(learner) = self.learners.get_mut(&link) {
-            let is_known = theirs.may_be_of(own.ensemble);
+            let is_known = match mutant!(NamelessDiskHasAnySeat) {
+                true => theirs.ensemble.is_same_as(own.ensemble),
+                false => theirs.may_be_of(own.ensemble),
+            };
             let claimed = theirs.generation(learner.id);
             learner.generation = (is_known && claimed != NO_SEAT).then_some(claimed);
         }

@@ -396,7 +396,9 @@ impl Learner {
                 cx.core.epochs.owes_current = false;
             }
             self.send(Packet::Ack(cx.core.epochs.current.start()), cx.effects);
-            self.adopt_lineage(cx);
+            if !mutant!(LineageComesLate) {
+                self.adopt_lineage(cx);
+            }
             self.state = State::AwaitingUpToDate;
             self.silence.heard(cx.now);
         }

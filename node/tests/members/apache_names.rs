@@ -73,11 +73,12 @@ fn all_that_apache_tells_is_there_or_has_its_reason_in_the_docs() {
         }
     }
     println!("missing: {}", missing.join(" "));
-    let docs = include_str!("../../../docs/reference/compatibility.md");
+    let docs = include_str!("../../../docs/internals/protocol.md");
     let (_, reasons) = docs.split_once("| missing JSON keys |").unwrap();
+    let (reasons, _) = reasons.split_once("\n## ").unwrap();
     missing.retain(|name| !reasons.contains(&format!("`{name}`")));
     assert_eq!(
         missing, [""; 0],
-        "docs/reference/compatibility.md does not say why"
+        "docs/internals/protocol.md does not say why"
     );
 }

@@ -50,7 +50,8 @@ use crate::signals::{self, Signals};
 use crate::status::{MemoryUse, Status};
 use crate::stopping::{self, Order};
 use crate::storage::StorageError;
-use crate::storage::files::{FileSystem, RealFiles};
+use crate::storage::dirs;
+use crate::storage::files::{Dir, FileSystem, RealFiles};
 use crate::storage::recovery::Effort;
 use crate::storage::store;
 use crate::threads::Workers;
@@ -237,7 +238,9 @@ fn load(
     find_addresses(&mut start.peer, &ensemble.config, proposed.as_ref());
     let recalled = dynamic::recall_committed(zoo_cfg, &mut peer_config, &start.peer)?;
     log_loaded(&ensemble, &start, started);
-    let member = member(&config, peer_config, start.peer, recalled);
+    let data_dir = Dir::new(Arc::clone(files), &config.data_dir);
+    let is_seeded = keeps_disk && dirs::was_seeded(&data_dir)?;
+    let member = member(&config, peer_config, start.peer, recalled, is_seeded);
     let server = server(&config, member, keeps_disk, &start.replica, start.effort);
     let shared = Arc::new(Shared {
         replica: RwLock::new(start.replica),
@@ -466,7 +469,13 @@ fn peer_config(config: &Config, ensemble: &Ensemble) -> PeerConfig {
     }
 }
 
-fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -> Member {
+fn member(
+    config: &Config,
+    peer: PeerConfig,
+    found: Recovered,
+    recalled: Zxid,
+    is_seeded: bool,
+) -> Member {
     let sessions = &config.sessions;
     let quorum = config.quorum.as_ref();
     let timeout = |ms: u32| i32::try_from(ms).unwrap_or(i32::MAX);
@@ -501,6 +510,7 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
     let applied = found.last_zxid;
     let mut options = quorum.map(|it| it.options).unwrap_or_default();
     options.entropy = RandomState::new().hash_one(now_ms).cast_signed();
+    options.is_seeded = is_seeded;
     if secret.is_none() && !config.access.apache_passwords {
         let mut key = [0; 16];
         getrandom::fill(&mut key).expect("the system has random bytes");

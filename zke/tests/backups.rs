@@ -2,6 +2,8 @@
 use std::time::{Duration, Instant};
 
 use expect_test::expect;
+use node_core::member::session::apaches_password;
+use node_core::zxid::SessionId;
 use operator_model::observed::backup::{Bucket, Shipper};
 
 use crate::reading::with_nodes;
@@ -85,6 +87,8 @@ fn a_backup_is_checked_and_seeds_a_server_once() {
     "#]]);
     stage.start("");
     assert_eq!(stage.ok("zke get /app; zke find --ephemeral"), "later");
+    let (_stream, id, password) = crate::sessions::handshake(&stage);
+    assert_ne!(password, apaches_password(SessionId(id)));
 }
 
 #[test]

@@ -11,14 +11,20 @@ use crate::stage::Stage;
 
 /// A client without a library, which would ping and reconnect. Its timeout is the least.
 fn connect(stage: &Stage) -> (TcpStream, String) {
+    let (stream, id, _) = handshake(stage);
+    (stream, format!("{id:#x}"))
+}
+
+/// Its connection, session id and password.
+pub(crate) fn handshake(stage: &Stage) -> (TcpStream, i64, [u8; 16]) {
     let mut stream = TcpStream::connect(("127.0.0.1", stage.port)).unwrap();
     let mut request = [0; 48];
     (request[3], request[19], request[31]) = (44, 1, 16);
     stream.write_all(&request).unwrap();
     let mut answer = [0; 40];
     stream.read_exact(&mut answer).unwrap();
-    let id = u64::from_be_bytes(answer[12..20].try_into().unwrap());
-    (stream, format!("{id:#x}"))
+    let id = i64::from_be_bytes(answer[12..20].try_into().unwrap());
+    (stream, id, answer[24..].try_into().unwrap())
 }
 
 fn wait_for_end(stage: &Stage, id: &str) -> Value {

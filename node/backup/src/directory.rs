@@ -35,10 +35,9 @@ impl Directory {
     /// none.
     pub(crate) fn missing_log(&self) -> Result<Option<Error>> {
         let log_dir = files_in(self.both()[1]);
-        let names = Dir::real(&self.data).names()?;
         let is_whole = !dirs::log_files(&log_dir)?.is_empty()
             || marks::read(&log_dir)?.is_some()
-            || names.iter().any(|name| name.starts_with("seed."));
+            || dirs::was_seeded(&Dir::real(&self.data))?;
         Ok((!is_whole).then(|| no_log(self.data.display())))
     }
 

@@ -490,6 +490,7 @@ fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
         at_least: hex(values, history::AT_LEAST).map_or(Zxid::ZERO, Zxid),
         entropy: 0,
         session_key: Default::default(),
+        is_seeded: false,
     }
 }
 

@@ -19,7 +19,7 @@ use jiff::Timestamp;
 use node_core::replica::Replica;
 use node_core::replica::tree::Floors;
 use node_core::zxid::{Epoch, Zxid};
-use node_storage::dirs::VERSION_DIR;
+use node_storage::dirs::{SEED_PREFIX, VERSION_DIR};
 use node_storage::files::{Dir, Lock};
 use node_storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use node_storage::{StorageError, lock_dir, replace_file, sync_dir};
@@ -158,7 +158,7 @@ impl Seed {
     }
 
     fn own_dir(&self, parent: &Path) -> PathBuf {
-        parent.join(format!("seed.{}", self.token))
+        parent.join(format!("{SEED_PREFIX}{}", self.token))
     }
 
     /// Fails if our server runs there. Apache's takes no lock.

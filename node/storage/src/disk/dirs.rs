@@ -12,6 +12,15 @@ use crate::disk::files::{Dir, FileSystem, LOCK_FILE, Lock, RealFiles, parent};
 /// The directory below `dataDir` and `dataLogDir` that names the version of the file formats.
 pub const VERSION_DIR: &str = "version-2";
 
+/// A seed leaves a folder in `dataDir`, whose name is this and its token.
+pub const SEED_PREFIX: &str = "seed.";
+
+/// True if a seed has written this `dataDir` at some time.
+pub fn was_seeded(data_dir: &Dir) -> Result<bool, StorageError> {
+    let names = data_dir.names()?;
+    Ok(names.iter().any(|name| name.starts_with(SEED_PREFIX)))
+}
+
 /// The directories of one server. While this value lives, no other process of this program can open
 /// them.
 #[derive(Debug)]

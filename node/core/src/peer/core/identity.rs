@@ -183,7 +183,9 @@ impl PeerCore {
     pub(crate) fn draw_session_key(&mut self, effects: &mut Effects) {
         let is_ours = |id: &ServerId| self.identities.card_of(*id).is_some();
         let mut identity = self.identities.own.clone();
-        if self.history.last() == Zxid::ZERO
+        let last = self.history.last();
+        let begins = last == Zxid::ZERO || (self.options.is_seeded && last.counter() == 0);
+        if begins
             && identity.session_key.bytes().is_none()
             && self.elections.heard_from.iter().all(is_ours)
         {

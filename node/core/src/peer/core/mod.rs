@@ -100,6 +100,9 @@ pub struct PeerOptions {
     pub entropy: i64,
     /// The key for a history that begins under this process.
     pub session_key: crate::proto::identity::SessionKey,
+    /// True if a seed has written the disk. A history then begins with data, at the start of an
+    /// epoch.
+    pub is_seeded: bool,
 }
 
 impl PeerOptions {

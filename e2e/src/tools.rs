@@ -41,6 +41,17 @@ const NETTY_JARS: [[&str; 3]; 2] = [
     ["io.netty", "netty-transport-native-epoll", "4.1.138.Final"],
 ];
 
+/// What the AdminServer of [`APACHE_VERSION`] needs. Without these jars, it silently stays off.
+const ADMIN_SERVER_JARS: [[&str; 3]; 2] = [
+    ["org.eclipse.jetty", "jetty-servlet", "9.4.58.v20250814"],
+    ["com.fasterxml.jackson.core", "jackson-databind", "2.15.2"],
+];
+
+/// The Java class path of those.
+pub fn admin_server_class_path() -> Result<String> {
+    class_path("apache-admin-server", &ADMIN_SERVER_JARS)
+}
+
 /// The release for tests that name none: the one in `ZK_E2E_APACHE`, or else [`APACHE_VERSION`].
 pub fn apache_version() -> &'static str {
     static CHOSEN: OnceLock<String> = OnceLock::new();

@@ -58,6 +58,7 @@ pub struct Server {
     dir: PathBuf,
     wrappers: Vec<OsString>,
     java: Vec<String>,
+    jars: Option<String>,
     /// The build of our server for its next start, if not the usual one.
     pub binary: Option<PathBuf>,
     /// The release for its next start, if it is Apache's.
@@ -121,9 +122,11 @@ impl Server {
                 }
                 Kind::Apache => {
                     let mut command = self.program(Path::new("java"));
+                    let mut class_path = vec![tools::apache_release(self.apache_version)?];
+                    class_path.extend(self.jars.clone());
                     command
                         .args(&self.java)
-                        .args(["-cp", &tools::apache_release(self.apache_version)?]);
+                        .args(["-cp", &class_path.join(":")]);
                     let jaas = Some(self.dir.join(pki::JAAS_FILE)).filter(|file| file.exists());
                     command.args(jaas.map(|file| {
                         format!("-Djava.security.auth.login.config={}", file.display())
@@ -361,6 +364,7 @@ impl Ensemble {
                 dir: dir.path().join(format!("server-{id}")),
                 // Of two sizes for the heap, the later one counts.
                 java: [spec.java.clone(), spec.conditions.java_heap()].concat(),
+                jars: spec.jars.clone(),
                 binary: spec.binary.clone(),
                 apache_version: spec.apache_version,
                 child: None,

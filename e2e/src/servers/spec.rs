@@ -45,6 +45,8 @@ pub struct Spec {
     pub(super) places: Vec<Place>,
     pub(super) settings: Vec<String>,
     pub(super) java: Vec<String>,
+    /// More of the class path of Apache's servers.
+    pub(super) jars: Option<String>,
     pub(super) binary: Option<PathBuf>,
     pub(super) apache_version: &'static str,
     pub(super) protection: Protection,
@@ -74,6 +76,7 @@ impl Spec {
             settings: Vec::from_iter(threads),
             java,
             binary: None,
+            jars: None,
             apache_version: tools::apache_version(),
             protection: Protection::chosen(),
             conditions: Conditions::LOOPBACK,
@@ -117,6 +120,13 @@ impl Spec {
     #[must_use]
     pub fn apache(mut self, version: &'static str) -> Self {
         self.apache_version = version;
+        self
+    }
+
+    /// Adds this to the class path of Apache's servers.
+    #[must_use]
+    pub fn jars(mut self, class_path: String) -> Self {
+        self.jars = Some(class_path);
         self
     }
 

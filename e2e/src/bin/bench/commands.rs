@@ -123,6 +123,9 @@ impl<'a> Bench<'a> {
     fn start(args: &Args, system: System, nodes: usize, s3: &'a S3) -> Result<Self> {
         let admin_port = free_port()?;
         let mut spec = setup::spec_of(args, system, 1, 0).setting(SUPER_DIGEST);
+        if system.is_java() {
+            spec = spec.jars(tools::admin_server_class_path()?);
+        }
         for key in ["snapshot", "restore"] {
             spec = spec.setting(format!(
                 "admin.{key}.enabled=true\nadmin.{key}.intervalInMS=0"

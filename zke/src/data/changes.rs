@@ -64,8 +64,7 @@ pub(super) fn preview(sign: char, paths: &[String], is_dry_run: bool) -> Result<
     Ok(())
 }
 
-/// Sends writes in order, many at a time, and stops after the first batch that has an error other
-/// than `harmless`.
+/// Sends writes in order, many at a time, and sends no more after an error other than `harmless`.
 pub(super) async fn send(
     client: &Client,
     mut writes: impl ExactSizeIterator<Item = Request>,
@@ -76,7 +75,7 @@ pub(super) async fn send(
     let (mut replies, mut bytes) = (VecDeque::new(), 0);
     loop {
         while failure.is_none()
-            && replies.len() < BATCH
+            && replies.len() < WINDOW_WRITES
             && bytes < WINDOW_BYTES
             && let Some(write) = writes.next()
         {
@@ -142,4 +141,6 @@ fn data_of(write: &Request) -> (usize, String) {
 const SUSPECT_BYTES: usize = 4000;
 /// The data of the writes in flight.
 const WINDOW_BYTES: usize = 8 << 20;
+/// At a round trip of 20 ms, this keeps a server busy.
+const WINDOW_WRITES: usize = 8000;
 const SAMPLE: usize = 10;

@@ -6,6 +6,7 @@ pub(super) mod kinds;
 mod sequence;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -182,12 +183,22 @@ struct Plan {
 impl Plan {
     async fn new(client: &Client, nodes: &[Node]) -> Result<Self> {
         let (mut plan, _progress) = (Self::default(), Progress::start("comparing with the tree"));
+        // The top of the last subtree that is missing. Nobody needs to ask for the nodes in it.
+        let mut missing: Option<&str> = None;
         for batch in nodes.chunks(BATCH) {
-            let wanted = batch.iter().map(|node| (node.path.clone(), false));
-            let found = View::Live(client.clone())
+            let known = batch
+                .iter()
+                .take_while(|node| missing.is_some_and(|top| is_within(&node.path, top)))
+                .count();
+            let wanted = batch[known..].iter().map(|it| (it.path.clone(), false));
+            let read = View::Live(client.clone())
                 .read(wanted.collect(), Detail::Acl)
                 .await?;
+            let found = iter::repeat_with(|| None).take(known).chain(read);
             for (node, present) in batch.iter().zip(found) {
+                if present.is_none() && !missing.is_some_and(|top| is_within(&node.path, top)) {
+                    missing = Some(&node.path);
+                }
                 let has = present.as_ref().map_or(0, |it| {
                     sequence::next(it.stat.cversion, it.stat.num_children)
                 });

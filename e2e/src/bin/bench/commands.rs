@@ -127,10 +127,9 @@ impl<'a> Bench<'a> {
             spec = spec.jars(tools::admin_server_class_path()?);
         }
         for key in ["snapshot", "restore"] {
-            spec = spec.setting(format!(
-                "admin.{key}.enabled=true\nadmin.{key}.intervalInMS=0"
-            ));
+            spec = spec.setting(format!("admin.{key}.enabled=true"));
         }
+        let spec = spec.setting("admin.rateLimiterIntervalInMS=0");
         let spec = spec.setting(format!(
             "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={admin_port}"
         ));

@@ -100,14 +100,17 @@ struct Bench<'a> {
 
 pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     let (args, s3) = (cx.args, S3::start()?);
-    for nodes in [args.nodes / 100, args.nodes / 10] {
-        for &system in &args.systems {
+    // Each list gets a server of its own, because snapshots let it purge the log that `zke` reads.
+    let admin = args.systems.iter().map(|&system| (system, ADMIN));
+    let zke = args
+        .systems
+        .contains(&System::Ours)
+        .then_some((System::Ours, ZKE));
+    for (system, cases) in admin.chain(zke) {
+        for nodes in [args.nodes / 100, args.nodes / 10] {
             let bench = Bench::start(args, system, nodes, &s3)?;
-            let is_ours = system == System::Ours;
-            if is_ours {
-                timed(&bench.shell(PREPARE)?)?;
-            }
-            for (before, line) in ADMIN.iter().chain(ZKE.iter().filter(|_| is_ours)) {
+            timed(&bench.shell(if cases == ZKE { PREPARE } else { "" })?)?;
+            for (before, line) in cases {
                 for (place, is_far) in [("near", false), ("20 ms", true)] {
                     let case = format!("{nodes} nodes, {place}: {line}");
                     cx.run(&case, &[system], |_| bench.measure(before, line, is_far));

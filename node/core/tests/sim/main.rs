@@ -196,6 +196,16 @@ fn a_disk_without_an_id_has_no_seat_that_has_changed_hands() {
 }
 
 #[test]
+fn a_leader_learns_of_a_replaced_disk_from_its_followers() {
+    tell(&old_disks::UNAWARE_LEADER);
+}
+
+#[test]
+fn a_new_disk_counts_only_when_a_quorum_has_noted_it() {
+    tell(&old_disks::UNNOTED_SEAT);
+}
+
+#[test]
 fn no_safeguard_accuses_the_innocent() {
     let traced = setting("SIM_TRACE").is_some();
     let default = 0..depth::pick(depth::QUICK_CASES, 400);

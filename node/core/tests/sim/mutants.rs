@@ -86,6 +86,8 @@ const BY_STORY: &[(Mutant, Story)] = &[
         old_disks::SMALLER_MEMBERSHIP,
     ),
     (Mutant::NamelessDiskHasAnySeat, old_disks::LOST_IDENTITY),
+    (Mutant::LeaderAsksNobodyForSeats, old_disks::UNAWARE_LEADER),
+    (Mutant::SeatNeedsNoQuorum, old_disks::UNNOTED_SEAT),
     (Mutant::RestartForgetsCopies, repairs::SPREAD),
     (
         Mutant::StoppingVoterStaysWitness,
@@ -194,8 +196,6 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
             None,
             Mutant::ForeignDiskCounts
             | Mutant::TwinsCount
-            | Mutant::SeatNeedsNoQuorum
-            | Mutant::LeaderAsksNobodyForSeats
             | Mutant::CopiesHearNobody
             | Mutant::FloorIsIgnored
             | Mutant::EmptyVotersIgnoreObservers

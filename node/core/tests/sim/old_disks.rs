@@ -87,8 +87,50 @@ pub(crate) const LOST_IDENTITY: Story = Story {
         wait(world, |w| !w.nodes[&one].dropped.is_empty());
         let file = Path::new(FILES).join(identity::FILE);
         world.spoilt(two).sim.rot(&file, Vec::clear);
+        let epoch = world.peer(one).accepted_epoch();
         world.start(two);
         nobody_leads(world);
+        let accepted = world.peer(one).accepted_epoch();
+        assert_eq!(accepted, epoch, "an old disk's promise has counted");
+    },
+};
+
+/// Server 4 misses that server 1 is replaced, and is then elected by the old disk and by server 3,
+/// which knows better.
+pub(crate) const UNAWARE_LEADER: Story = Story {
+    setup: Setup { voters: 5, ..THREE },
+    tell: |world| {
+        let [one, two, three, four, five] = begin(world);
+        world.stop(four, false);
+        let old = replace(world, one);
+        [two, five].into_iter().for_each(|id| world.stop(id, false));
+        world.spoilt(one).swap(old);
+        world.stop(three, false);
+        [one, three, four]
+            .into_iter()
+            .for_each(|id| world.start(id));
+        nobody_leads(world);
+    },
+};
+
+/// Server 2 is replaced while the disk of server 1 hangs, and somebody writes. Then server 1 loses
+/// power, and meets the old disk.
+pub(crate) const UNNOTED_SEAT: Story = Story {
+    setup: THREE,
+    tell: |world| {
+        let [one, two, three] = begin(world);
+        world.nodes.get_mut(&one).unwrap().disk_ms = 2500;
+        let old = world.spoilt(two).swap(SimDisk::new());
+        world.start(two);
+        world.run_for(1500);
+        world.leader().into_iter().for_each(|id| world.propose(id));
+        world.run_for(300);
+        world.crash(one);
+        world.stop(three, false);
+        world.spoilt(two).swap(old);
+        world.nodes.get_mut(&one).unwrap().disk_ms = 1;
+        [one, two].into_iter().for_each(|id| world.start(id));
+        world.run_for(5000);
     },
 };
 

@@ -152,7 +152,7 @@ pub enum Cause {
     Disconnected,
     /// Its server ended, hung or let it go, and the client found no other in time.
     ServerAway,
-    /// It has expired, and the lines that would tell why are missing.
+    /// It has ended, and the lines that would tell why are missing.
     Unknown,
 }
 
@@ -217,10 +217,11 @@ pub fn end_of(
     }
     let Some(left) = left else {
         // A local session goes with its server. One that was upgraded would have expired by now.
+        // A crash takes the last lines with it, and only those could tell of a close just before.
         let at = connected.filter(|at| lines[*at].is_local)?;
         let timeout_ms = i64::from(lines[at].timeout_ms);
         let ended_ms = restarted_ms(at).filter(|it| it + timeout_ms <= now_ms);
-        return ended_ms.map(|it| (it, cause));
+        return ended_ms.map(|it| (it, Cause::Unknown));
     };
     let left = Some(left).filter(|it| it.is_local)?;
     let due_ms = left.time_ms + i64::from(left.timeout_ms.saturating_sub(left.silent_ms));
@@ -247,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_local_session_ends_with_its_server() {
+    fn a_local_session_ends_with_its_crashed_server_or_was_closed_just_before() {
         let lines = [Line {
             is_local: true,
             timeout_ms: 9000,
@@ -255,7 +256,7 @@ mod tests {
         }];
         assert_eq!(end_of(&lines, 20_000, |_| None), None);
         let end = end_of(&lines, 20_000, |_| Some(500));
-        assert_eq!(end, Some((500, Cause::ServerAway)));
+        assert_eq!(end, Some((500, Cause::Unknown)));
     }
 
     #[test]

@@ -36,6 +36,7 @@ enum Fault {
 struct Subject {
     client: Client,
     member: u32,
+    is_local: bool,
     fate: Fate,
     /// When it meets its fate.
     after: Duration,
@@ -62,7 +63,7 @@ fn round(ensemble: &mut Ensemble, random: &mut Rng) -> Result<()> {
     let is_hit = |member| victim == member || victim == leader;
     let ends = scope(|scope| {
         let live = |it: Subject| {
-            let facts = (it.client.session().id, it.member, it.fate);
+            let facts = (it.client.session().id, it.member, it.is_local, it.fate);
             (facts, scope.spawn(|| it.live()))
         };
         let lives = Vec::from_iter(subjects.into_iter().map(live));
@@ -72,7 +73,7 @@ fn round(ensemble: &mut Ensemble, random: &mut Rng) -> Result<()> {
         anyhow::Ok(Vec::from_iter(ends))
     })?;
     let zke = Zke::superuser(&addresses);
-    for ((id, member, fate), end) in ends {
+    for ((id, member, is_local, fate), end) in ends {
         let (has_closed, _still_open) = end.expect("it does not panic");
         let record = wait_for("the end of a session", MAX_WAIT, || {
             let record = zke.run(&["-o", "json", "sessions", &format!("{id:#x}")])?;
@@ -82,6 +83,7 @@ fn round(ensemble: &mut Ensemble, random: &mut Rng) -> Result<()> {
             ("closed", Fate::Closes | Fate::Stays) => true,
             ("silent", Fate::Pauses) | ("disconnected", Fate::Dies) => true,
             ("server-away", _) => is_hit(member) && !has_closed,
+            ("unknown", _) => is_local && member == victim && matches!(fault, Fault::Kill),
             _ => false,
         };
         ensure!(
@@ -112,7 +114,8 @@ impl Subject {
     fn new(addresses: &[SocketAddr], random: &mut Rng) -> Result<Self> {
         let mut member = random.u32(1..=MEMBERS);
         let mut client = Client::connect(addresses[member as usize - 1], TIMEOUT)?;
-        if random.bool() {
+        let is_local = !random.bool();
+        if !is_local {
             let path = format!("/{:x}", client.session().id);
             let lock = Request::create(&path, b"", &[Acl::open()], flags::EPHEMERAL);
             client.call(&lock)?.created()?;
@@ -132,6 +135,7 @@ impl Subject {
         Ok(Self {
             client,
             member,
+            is_local,
             fate,
             after,
         })

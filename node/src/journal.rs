@@ -69,6 +69,13 @@ impl Journal {
         write!(waiting.bytes, "{line}").expect("a vector takes everything");
     }
 
+    /// Writes the lines that wait, before the process ends. This blocks.
+    pub(crate) fn write_out(&self) {
+        if let Err(error) = self.inner.write_waiting() {
+            self.inner.warn_of(&error);
+        }
+    }
+
     /// Appends the lines from a cursor on that are not older than `since_ms`, up to a page. Returns
     /// the next cursor, or 0 at the end. This blocks.
     pub(crate) fn read(&self, cursor: u64, since_ms: i64, page: &mut Vec<u8>) -> io::Result<u64> {
@@ -121,13 +128,17 @@ impl Inner {
             drop(waiting);
             let written = self.write_waiting();
             if let (Err(error), false) = (&written, has_failed) {
-                tracing::warn!(%error, dir = %self.dir.display(), "cannot write the journal of sessions, so `zke sessions` will lack some");
+                self.warn_of(error);
             }
             has_failed = written.is_err();
             if is_ending {
                 return;
             }
         }
+    }
+
+    fn warn_of(&self, error: &io::Error) {
+        tracing::warn!(%error, dir = %self.dir.display(), "cannot write the journal of sessions, so `zke sessions` will lack some");
     }
 
     fn write_waiting(&self) -> io::Result<()> {

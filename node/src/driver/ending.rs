@@ -14,6 +14,7 @@ use node_core::member::Event;
 use node_core::member::work::Clients;
 use node_core::peer::effect::Input;
 use node_core::proto::quorum::Packet;
+use node_core::zxid::SessionId;
 use tokio::sync::mpsc;
 use tokio::sync::oneshot;
 
@@ -127,10 +128,15 @@ impl Driver {
             tokio::time::sleep(Duration::from_millis(1)).await;
             self.send_away(&mut messages);
             if disk.is_finished() && (!self.is_talking() || Instant::now() >= until) {
-                disk.await?;
-                return Ok(());
+                break;
             }
         }
+        disk.await?;
+        // Connections on other threads may have ended just now.
+        self.send_away(&mut messages);
+        let shared = self.shared.clone();
+        tokio::task::spawn_blocking(move || shared.journal.write_out()).await?;
+        Ok(())
     }
 
     /// True if the last answers to clients, the last commits of a leader, or lines of the audit log
@@ -140,12 +146,14 @@ impl Driver {
         !self.shared.connections.lock().is_empty() || self.links.are_closing() || is_auditing
     }
 
-    /// Closes the connections of clients that have come too late, and forgets those to other
-    /// servers that have ended.
+    /// Closes the connections of clients that have come too late, and notes those that have ended.
     fn send_away(&mut self, messages: &mut mpsc::UnboundedReceiver<Message>) {
         while let Ok(message) = messages.try_recv() {
             match message {
                 Message::Connect(connection, _) => connection.close(),
+                Message::Closed(connection) if connection.session() != SessionId(0) => {
+                    self.note_departure(&connection)
+                }
                 Message::Peer(Input::LinkDown(link)) => self.links.ended(link),
                 _ => {}
             }

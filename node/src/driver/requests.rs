@@ -130,14 +130,19 @@ impl Driver {
             self.requests.handshakes.remove(&connection.id);
             return self.event(Event::Closed(connection.id)).await;
         }
-        let (peer, now) = (self.server.member().peer(), super::time_since(self.started));
-        let suspended = |span_ms| peer.suspended_within(span_ms, now);
-        self.departures.left(&self.shared, &connection, suspended);
+        self.note_departure(&connection);
         // The client's last sign of life counts, too.
         let heard = std::mem::take(&mut *self.shared.last_touches.lock());
         let closed = Waiting::Change(Change::Closed(session, connection));
         self.requests.queue.push(session, 1, closed);
         self.event(Event::Touched(heard)).await
+    }
+
+    /// Tells the journal that a session has lost its connection.
+    pub(super) fn note_departure(&mut self, connection: &Connection) {
+        let (peer, now) = (self.server.member().peer(), super::time_since(self.started));
+        let suspended = |span_ms| peer.suspended_within(span_ms, now);
+        self.departures.left(&self.shared, connection, suspended);
     }
 
     /// Passes requests to the server for as long as a batch may take, unless they are to wait.

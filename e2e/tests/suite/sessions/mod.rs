@@ -33,7 +33,12 @@ fn pairs() -> &'static [[Kind; 2]] {
 fn spec([follower, leader]: [Kind; 2]) -> Spec {
     say(format!("follower: {follower:?}, leader: {leader:?}"));
     let members = [follower, Kind::Ours, leader].map(|kind| (kind, Role::Voter));
-    Spec::mixed(members.into()).java(&SMALL_JAVA)
+    let spec = Spec::mixed(members.into()).java(&SMALL_JAVA);
+    match follower {
+        // It joins after ours have begun the ensemble.
+        Kind::Apache => spec.setting("apacheSessionPasswords=true"),
+        Kind::Ours => spec,
+    }
 }
 
 /// Starts the servers so that server 3 leads. Returns their addresses.

@@ -170,18 +170,30 @@ fn live_through(namespace: &Namespace<'_>) -> Result<()> {
         ensure!(epoch()? > before, "the leader has not restarted");
     }
     wait_backed_up(&ensemble)?;
+    let history = ensemble.see()?.0["status"]["backup"]["history"].take();
+    ensure!(history == 1, "it ships to history {history}");
     let twin = Twin::start(namespace, &s3)?;
     let report = zke("drill --max-wait 5m -o json")?;
     say(format!("the drill: {}", report.trim()));
     ensure!(report.parse::<Value>()?["equal"] == true);
     let left = namespace.kubectl(&["get", &format!("{KIND},pvc"), "--output=name"])?;
     ensure!(!left.contains("drill"), "the drill has left {left}");
-    twin.wait_until_it_waits()?;
+    let twins_history = twin.stop_once_it_ships()?;
 
+    let rival = format!("history {twins_history} is another's");
+    ensemble.wait("the warning of the twin", AT_REST, |seen| {
+        let message = seen.condition("BackedUp")?["message"].as_str()?;
+        message.contains(&rival).then_some(())
+    })?;
+    ensemble.patch(&json!({"backup": {"abandonHistory": twins_history}}))?;
     wait_backed_up(&ensemble)?;
     let backup = Zke::on(&s3.url(&format!("zookeeper/{}/demo", namespace.name))).bucket(&s3);
-    let histories = backup.run(&["check", "-o", "json"])?;
-    ensure!(histories.lines().count() == 1, "{histories}");
+    backup.run(&["check"])?;
+    // Without a history in the URL, this is what a restore would take.
+    zke("create /original yes")?;
+    wait_for("the original's write in the backup", AT_REST, || {
+        Ok(backup.run(&["get", "/original"]).ok())
+    })?;
     ensure!(backup.run(&["get", "/precious", "--at", zxid])? == "gold");
     zke(&format!("--super restore /precious --at {zxid}"))?;
     ensure!(zke("get /precious")? == "gold");
@@ -235,14 +247,16 @@ impl Twin {
         Ok(Self(child, dir))
     }
 
-    fn wait_until_it_waits(self) -> Result<()> {
+    /// Returns the number of its history, once it has noticed the original's.
+    fn stop_once_it_ships(self) -> Result<u32> {
         let why = || Zke::default().run(&["why", &self.1.path().to_string_lossy()]);
-        let waits =
-            |said: &String| said.contains("At rest") && said.contains("another ensemble ships");
-        wait_for("the twin's shipper to wait", AT_REST, || {
-            Ok(why().ok().filter(waits))
+        let number = |said: String| {
+            let (_, rest) = said.split_once("this ensemble ships to history ")?;
+            rest.split_once(", but history")?.0.parse().ok()
+        };
+        wait_for("the twin to ship", AT_REST, || {
+            Ok(why().ok().and_then(number))
         })
-        .map(say)
         .with_context(|| format!("{:?}", why()))
     }
 }

@@ -283,6 +283,8 @@ tests:
       - {series: 'global_sessions{namespace="shop",ensemble="demo",member="1"}', values: '100x5 60x10'}
       - {series: 'stale_sessions_expired{namespace="shop",ensemble="large",member="1"}', values: '0+5x16'}
       - {series: 'global_sessions{namespace="shop",ensemble="large",member="1"}', values: '5000x16'}
+      - {series: 'stale_sessions_expired{namespace="shop",ensemble="small",member="1"}', values: '0x5 3x10'}
+      - {series: 'global_sessions{namespace="shop",ensemble="small",member="1"}', values: '4x5 1x10'}
     alert_rule_test:
       - eval_time: 7m
         alertname: ZooKeeperSessionsExpiring

@@ -303,6 +303,7 @@ tests:
       - {series: 'watch_count{namespace="shop",ensemble="demo",member="1"}', values: '100x40 9000x40'}
       - {series: 'global_sessions{namespace="shop",ensemble="demo",member="1"}', values: '10x81'}
     alert_rule_test:
+      - {eval_time: 70m, alertname: ZooKeeperClientLeak, exp_alerts: []}
       - eval_time: 79m
         alertname: ZooKeeperClientLeak
         exp_alerts:

@@ -4,6 +4,7 @@ use expect_test::{Expect, expect};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use operator::crd::ZooKeeperEnsembleStatus;
 use operator::membership::ServerId;
+use operator::observed::backup::Shipper;
 use operator::observed::{Instance, Observed, Trouble, TroubleKind};
 use operator::plan::plan;
 use operator::status::{blocked, compute, worth_writing};
@@ -304,6 +305,32 @@ fn a_suspension_notices_a_last_upload_that_hangs() {
             status.condition("BackedUp", "False").unwrap().reason,
             reason
         );
+    }
+}
+
+#[test]
+fn a_restart_of_the_shipper_does_not_clear_its_warning() {
+    let spec = valid("backup: {url: 's3://bucket'}");
+    let (mut world, mut status) = (at_rest(&spec), new());
+    let zxid = world.members.values().find_map(|it| it.answer.as_ref());
+    let content = Shipper {
+        last_zxid: zxid.map(|it| it.zxid),
+        complete_until: Some(start()),
+        ..Shipper::default()
+    };
+    let warning = Shipper {
+        proof_error: Some("history 2 is another's".into()),
+        ..content.clone()
+    };
+    for (shipper, holds, reason) in [
+        (Some(warning), "False", "ProofFailed"),
+        (None, "False", "ProofFailed"),
+        (Some(Shipper::default()), "False", "ProofFailed"),
+        (Some(content), "True", "Shipping"),
+    ] {
+        world.backup.shipper = shipper;
+        status = status_of(&spec, &world, &status, None, after(1));
+        assert_eq!(status.condition("BackedUp", holds).unwrap().reason, reason);
     }
 }
 

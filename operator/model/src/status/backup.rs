@@ -96,10 +96,13 @@ pub(super) fn backed_up(
     let shipper = observed.backup.shipper.as_ref();
     let is_late =
         |by_s| until.is_none_or(|it| now.as_second() - it.0.as_second() > interval_s + by_s);
-    let (reason, words) = match (
-        observed.backup.trouble(),
-        shipper.and_then(|it| it.proof_error.as_ref()),
-    ) {
+    // Before its first round, a restarted shipper knows nothing of what the last one has found.
+    let has_shipped = shipper.is_some_and(|it| it.complete_until.is_some());
+    let standing = previous.condition(BACKED_UP, "False");
+    let standing = standing.filter(|it| it.reason == PROOF_FAILED && !has_shipped);
+    let warning = shipper.and_then(|it| it.proof_error.as_ref());
+    let warning = warning.or(standing.map(|it| &it.message));
+    let (reason, words) = match (observed.backup.trouble(), warning) {
         _ if observed.recovery.under_way().is_some() => {
             (RECOVERING, "nothing is shipped during a recovery")
         }

@@ -1,6 +1,7 @@
 //! `helm upgrade` from the last release with its values, while clients write. A first attempt
 //! is rolled back halfway.
 
+mod dependents;
 mod way_back;
 
 use std::collections::BTreeSet;

@@ -1,5 +1,6 @@
-//! An ensemble of the last release with TLS, a backup and observers is upgraded to the end, and
-//! goes back. Then this release restores the backup that both have written, and continues it.
+//! An ensemble of the last release with TLS, a backup, observers, a site and tenants is upgraded to
+//! the end, and goes back. Then this release restores the backup that both have written, and
+//! continues it.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use e2e::zke::Zke;
 use e2e::{needs, releases, tools};
 use serde_json::json;
 
+use super::dependents::Dependents;
 use super::{AT_REST, helm, install_chart, upgrade_chart, wait_for_members};
 use crate::Stage;
 use crate::backup::{self, apply_keys, service, wait_backed_up};
@@ -36,6 +38,7 @@ fn a_finished_upgrade_goes_back_and_the_backup_goes_on() -> Result<()> {
     let _ = (tools::packaged("weed")?, tools::zke()?);
     let chart = releases::chart_with_images(RELEASE)?;
     stage.operator.cluster.image(Image::Load)?;
+    stage.operator.cluster.image(Image::Kazoo)?;
     let (operator, namespace) = (stage.operator, stage.namespace());
     let done = in_network(|| there_and_back(operator, namespace, &chart));
     // The other tests need the usual operator, whatever has happened.
@@ -57,8 +60,13 @@ fn there_and_back(operator: Operator, namespace: &Namespace<'_>, chart: &Path) -
         more: backup::wanted(&s3).more + more,
         ..Wanted::new(3, OBSERVERS)
     };
-    let ensemble = Ensemble::create(namespace, "demo", &wanted)?;
+    let shared = Wanted {
+        more: wanted.more.clone() + Dependents::WANTED,
+        ..wanted
+    };
+    let ensemble = Ensemble::create(namespace, "demo", &shared)?;
     wait_for_release(&ensemble, &old)?;
+    let dependents = Dependents::start(&ensemble)?;
     let load = Load::start(
         namespace,
         "load",
@@ -78,12 +86,15 @@ fn there_and_back(operator: Operator, namespace: &Namespace<'_>, chart: &Path) -
     };
     under_load("the upgrade", &|| {
         upgrade_chart(operator)?;
-        wait_for_release(&ensemble, &new)
+        wait_for_release(&ensemble, &new)?;
+        dependents.wait_for_release(&new[0])
     })?;
     under_load("the way back", &|| {
         helm(operator, &["rollback", NAME, "--wait"])?;
-        wait_for_release(&ensemble, &old)
+        wait_for_release(&ensemble, &old)?;
+        dependents.wait_for_release(&old[0])
     })?;
+    dependents.finish()?;
     under_load("fewer observers and a new CA by the old operator", &|| {
         // By default, clients would get a day for each phase.
         let new_ca = json!({"caRenewedAt": "now", "clientGracePeriod": "1s"});

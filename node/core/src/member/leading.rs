@@ -115,7 +115,7 @@ impl Member {
     pub(super) fn evict_all_sessions(&mut self) {
         if let Some(leading) = self.service.leading() {
             for session in Vec::from_iter(leading.sessions.ids()) {
-                leading.sessions.evict(session);
+                leading.sessions.evict(session, Zxid::ZERO);
             }
         }
     }
@@ -193,7 +193,7 @@ impl Member {
             && let Some(session) = leading.prep.next_to_evict()
         {
             count += 1;
-            match leading.sessions.evict(session) {
+            match leading.sessions.evict(session, self.peer.last_logged()) {
                 Some(timeout_ms) if leading.prep.has_ephemerals(cx.replica, session) => {
                     let moved = SessionTimeout {
                         session,
@@ -440,9 +440,10 @@ impl Member {
         {
             match question {
                 Question::Moved(_, session, _) | Question::MovedHere(_, session)
-                    if leading.sessions.is_closing(session) && !mutant!(EndsBeforeCommit) =>
+                    if leading.sessions.is_in_doubt(session, committed)
+                        && !mutant!(EndsBeforeCommit) =>
                 {
-                    // It is only dead when its end is committed.
+                    // It is only dead when its end or its eviction is committed.
                     leading.questions.push_back((last, round, question));
                 }
                 Question::SyncHere(session, place) => {

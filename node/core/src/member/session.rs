@@ -14,7 +14,7 @@ use crate::peer::effect::LinkId;
 use crate::proto::data::SessionTimeout;
 use crate::proto::identity::SessionKey;
 use crate::proto::quorum::Route;
-use crate::zxid::{ServerId, SessionId, Time};
+use crate::zxid::{ServerId, SessionId, Time, Zxid};
 
 /// How long to remember the last report of a learner, in ms: longer than any usual session timeout.
 const REPORTS_KEPT_MS: u64 = 3_600_000;
@@ -197,8 +197,8 @@ struct Tracked {
     has_moved: bool,
     /// True if it has [changed its route](SessionTracker::reroute) since its client was last heard.
     was_rerouted: bool,
-    /// True if its client may neither write nor reconnect, so that it expires.
-    is_evicted: bool,
+    /// From this transaction on, its client may neither write nor reconnect, so that it expires.
+    evicted_at: Option<Zxid>,
     closing: bool,
 }
 
@@ -277,7 +277,7 @@ impl SessionTracker {
             waits: false,
             has_moved: false,
             was_rerouted: false,
-            is_evicted: false,
+            evicted_at: None,
             closing: false,
         };
         if let Some(old) = self.sessions.insert(session, tracked) {
@@ -340,18 +340,18 @@ impl SessionTracker {
         }
     }
 
-    /// Refuses the session's writes and handshakes from now on. Returns its timeout in ms, if it is
-    /// alive.
-    pub(crate) fn evict(&mut self, session: SessionId) -> Option<i32> {
+    /// Refuses the session's writes and handshakes from now on, for a reason that is logged by
+    /// `zxid`. Returns its timeout in ms, if it is alive.
+    pub(crate) fn evict(&mut self, session: SessionId, zxid: Zxid) -> Option<i32> {
         let tracked = self.sessions.get_mut(&session).filter(|it| !it.closing)?;
-        tracked.is_evicted = true;
+        tracked.evicted_at.get_or_insert(zxid);
         Some(tracked.timeout_ms)
     }
 
     /// True if the session is alive, and not [evicted](Self::evict).
     pub(crate) fn may_resume(&self, session: SessionId) -> bool {
         let tracked = self.sessions.get(&session);
-        tracked.is_some_and(|tracked| !tracked.closing && !tracked.is_evicted)
+        tracked.is_some_and(|tracked| !tracked.closing && tracked.evicted_at.is_none())
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = SessionId> {
@@ -364,11 +364,11 @@ impl SessionTracker {
         tracked.is_some_and(|tracked| !tracked.closing && !tracked.has_moved)
     }
 
-    /// True if the session's end is proposed but not yet committed.
-    #[must_use]
-    pub fn is_closing(&self, session: SessionId) -> bool {
+    /// True if the session's end or eviction is not yet committed. The next leader might know of
+    /// neither.
+    pub(crate) fn is_in_doubt(&self, session: SessionId, committed: Zxid) -> bool {
         let tracked = self.sessions.get(&session);
-        tracked.is_some_and(|tracked| tracked.closing)
+        tracked.is_some_and(|tracked| tracked.closing || tracked.evicted_at > Some(committed))
     }
 
     /// Checks if `owner` may write for the session. The first one that asks becomes its owner.
@@ -377,7 +377,9 @@ impl SessionTracker {
             return SessionCheck::Alive;
         }
         match self.sessions.get_mut(&session) {
-            Some(tracked) if tracked.is_evicted && !tracked.closing => SessionCheck::Moved,
+            Some(tracked) if tracked.evicted_at.is_some() && !tracked.closing => {
+                SessionCheck::Moved
+            }
             Some(tracked) if !tracked.closing || mutant!(Zk1208) => {
                 if mutant!(MovedSessionWrites) || *tracked.owner.get_or_insert(owner) == owner {
                     SessionCheck::Alive
@@ -399,7 +401,7 @@ impl SessionTracker {
         owner: Owner,
     ) -> bool {
         let tracked = self.sessions.get_mut(&session);
-        let Some(tracked) = tracked.filter(|it| !it.closing && !it.is_evicted) else {
+        let Some(tracked) = tracked.filter(|it| !it.closing && it.evicted_at.is_none()) else {
             return false;
         };
         tracked.owner = Some(owner);

@@ -2,7 +2,7 @@
 //! standbys and sites.
 
 use node_core::peer::effect::Input;
-use node_core::proto::client::Request;
+use node_core::proto::client::{Request, Restore};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::AclList;
 use node_core::proto::quorum::Proposal;
@@ -10,11 +10,12 @@ use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
 use node_core::zxid::SessionId;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use crate::client::requests::create;
 use crate::client::{Client, Mood};
 use crate::counts::Counts;
 use crate::runner::{Outcome, run_all, run_seed};
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::scenario::{Scenario, THREE, settle};
+use crate::world::{Setup, World};
 use crate::{for_each_seed, grants, restore, seeds, setting, sites, standby};
 
 /// The most nodes at and below `/a`.
@@ -38,6 +39,45 @@ fn grants_hold_under_faults() {
 fn a_restore_in_place_keeps_its_promises_under_faults() {
     let counts = campaign(6, restore::run);
     assert!(counts.is_none_or(|it| it.compared_restores > 0 && it.broken_restores > 0));
+}
+
+/// The next leader might know of no eviction, so the client must not hear of one before its commit.
+#[test]
+fn a_client_that_moves_just_before_its_eviction_waits_for_the_commit() {
+    const RESTORER: usize = 0;
+    const HOLDER: usize = 1;
+    let setup = Setup {
+        clients: 2,
+        ..THREE
+    };
+    for_each_seed(0..16, &setup, |world| {
+        world.recorder.end();
+        world.clients[RESTORER].user = Some(grants::SUPERUSER);
+        for client in &mut world.clients {
+            client.asks_ms = Some(4000);
+        }
+        settle(world);
+        world.mood = Mood::Quiet;
+        assert!(world.run_until(60_000, |w| w.clients.iter().all(|it| it.is_open())));
+        let step = |step| Request::Restore {
+            path: "/".into(),
+            step,
+        };
+        world.request(HOLDER, create("/lock".into(), 1, "".into()));
+        world.request(RESTORER, step(Restore::Begin));
+        world.run_for(500);
+        let session = world.clients[HOLDER].session;
+        for node in world.nodes.values_mut() {
+            node.disk_ms = 300;
+        }
+        world.leave(HOLDER, false);
+        world.connect(HOLDER, false);
+        world.run_for(20);
+        world.request(RESTORER, step(Restore::EndSessions));
+        // The client's judge checks when it is told.
+        let is_told = |w: &World| w.clients[HOLDER].session != session;
+        assert!(world.run_until(world.now + 3000, is_told));
+    });
 }
 
 #[test]

@@ -347,6 +347,29 @@ fn observers_leave_their_master_only_if_another_is_faster() {
 }
 
 #[test]
+fn an_observer_that_flees_does_not_return_because_its_lag_has_just_fallen() {
+    let (other, mut flights) = (ServerId(2), 0);
+    // After some of these bursts, the master catches up while the other's answer is on its way.
+    for burst in 1..30 {
+        let mut world = story(4000);
+        world.net.slow.insert((other, OBSERVER), 100);
+        world.bandwidth.is_on = true;
+        world.bandwidth.rates.insert(FOLLOWER, 6000);
+        for _ in 0..burst {
+            world.propose(LEADER);
+            world.run_for(20);
+        }
+        world.run_for(3000);
+        let left = &world.nodes[&OBSERVER].left;
+        let master = if left.is_empty() { FOLLOWER } else { other };
+        let found = world.peer(OBSERVER).observer_master();
+        assert_eq!(found, Some(master), "after {burst} writes: {left:?}");
+        flights += left.len();
+    }
+    assert!(flights > 0);
+}
+
+#[test]
 fn an_observer_whose_own_link_is_slow_keeps_its_master_and_its_clients() {
     let mut world = story(4000);
     let connection = world.clients[0].connection();

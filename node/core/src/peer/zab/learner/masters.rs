@@ -37,6 +37,9 @@ pub(super) struct Search {
     flee_at: Time,
     /// True if the last probe went to its present master, and that has not taken it.
     blames_master: bool,
+    /// The master that was slow when the last probe left. The lag comes and goes with each packet,
+    /// so it may look fine when the answer arrives.
+    flees_from: Option<ServerId>,
 }
 
 impl Search {
@@ -57,6 +60,7 @@ impl Search {
             probe_at,
             flee_at: since,
             blames_master: false,
+            flees_from: None,
         }
     }
 
@@ -129,7 +133,8 @@ impl Learner {
         self.search.close(cx.effects);
         self.search.probe = None;
         let has_doubts = self.is_broadcasting() && self.doubts_from(cx.core) <= cx.now;
-        let better = match self.master.filter(|_| has_doubts) {
+        self.search.flees_from = self.master.filter(|_| has_doubts);
+        let better = match self.search.flees_from {
             Some(slow) => self.way_out(cx, slow),
             None => self.way_back(cx),
         };
@@ -156,18 +161,12 @@ impl Learner {
         self.feature_level.is_extended()
     }
 
-    /// Its master, if it is late behind that.
-    fn slow_master(&self, cx: &Context<'_>) -> Option<ServerId> {
-        let is_late = self.is_broadcasting() && cx.core.late_from() <= cx.now;
-        self.master.filter(|_| is_late)
-    }
-
     /// The server to try in place of a slow master. That is the leader only if there is no other
     /// follower: writes that are too much for the followers' links would be too much for its own.
     fn way_out(&mut self, cx: &Context<'_>, slow: ServerId) -> Option<ServerId> {
         self.search.flee_at = cx.now.after(probe_ms(cx.core));
         self.search.probe_at = cx.now.after(cx.core.timing.init_ms());
-        let is_proven = self.search.blames_master && self.slow_master(cx).is_some();
+        let is_proven = self.search.blames_master && cx.core.late_from() <= cx.now;
         self.search.blames_master = self.may_ask_master() && !is_proven;
         if self.search.blames_master {
             return Some(slow);
@@ -230,7 +229,7 @@ impl Learner {
                     .elections
                     .links
                     .retain(|id, is_up| *id != better || *is_up);
-                if let Some(slow) = self.slow_master(cx) {
+                if let Some(slow) = self.search.flees_from {
                     cx.core.note_slow_master(cx.now, slow);
                     let why = format!("it lags behind observer master {slow}, and tries another");
                     return Err(Leave::Look(LeaveCause::Slow, why));

@@ -19,7 +19,6 @@ use crate::report::say;
 use crate::unmet::Unmet;
 
 /// The `main` of a program of tests.
-#[must_use]
 pub fn main() -> ExitCode {
     let CommandLine {
         mut arguments,

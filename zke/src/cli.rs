@@ -57,7 +57,6 @@ enum Command {
 }
 
 /// Runs the program with the arguments of this process.
-#[must_use]
 pub fn main() -> ExitCode {
     let mut arguments = std::env::args_os();
     let (program, words) = (
@@ -90,7 +89,7 @@ pub fn main() -> ExitCode {
 }
 
 fn start(cli: Cli) -> Result<()> {
-    rustls::crypto::ring::default_provider()
+    tls::provider()
         .install_default()
         .expect("nothing has used TLS yet");
     let runtime = tokio::runtime::Builder::new_multi_thread()

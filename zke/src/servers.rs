@@ -114,7 +114,9 @@ impl Login {
                 .add(certificate)
                 .with_context(|| format!("cannot trust {}", ca.display()))?;
         }
-        let config = ClientConfig::builder().with_root_certificates(roots);
+        let config = ClientConfig::builder_with_provider(Arc::new(tls::provider()))
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots);
         let Some(cert) = &self.cert else {
             return Ok(Some(Arc::new(config.with_no_client_auth())));
         };

@@ -556,7 +556,7 @@ fn succeeds(client: &mut Client, ops: impl IntoIterator<Item = Op>) -> Result<bo
         return Ok(true);
     }
     // Each result of a multi that has failed has 13 bytes, and ends with its code.
-    let mut results = reply.body.chunks_exact(13);
+    let mut results = reply.body.as_chunks::<13>().0.iter();
     let no_room = ErrorCode::SYSTEM_ERROR.0.to_be_bytes();
     ensure!(
         results.any(|it| it.ends_with(&no_room)),

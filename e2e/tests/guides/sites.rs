@@ -115,7 +115,7 @@ fn play_load_balancer(home: &Namespace<'_>, link: Conditions) -> Result<(Relay, 
     let relay = in_network(|| Relay::between((CONTROL, port).into(), service))?;
     relay.set(Way::DropsIdle(Duration::from_secs(10)));
     // Both sides of the relay have this port, so each direction is delayed once.
-    let link = SlowLink::start(link, NETWORK, [port..=port])?;
+    let link = SlowLink::start(link, NETWORK, std::iter::once(port..=port))?;
     let patch =
         json!({"status": {"loadBalancer": {"ingress": [{"ip": CONTROL, "ipMode": "Proxy"}]}}});
     let patch = format!("--patch={patch}");

@@ -23,7 +23,7 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 /// The store of a URL. Sends no request.
 pub(crate) fn open(url: &Url) -> Result<Arc<dyn ObjectStore>> {
     // This fails only if the program has chosen its provider already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = tls::provider().install_default();
     // The shipper tries again by itself, and its errors must show soon.
     let retry = RetryConfig {
         max_retries: 4,

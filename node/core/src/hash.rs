@@ -82,9 +82,9 @@ pub fn apaches_password(session: SessionId) -> [u8; 16] {
     const MASK: u64 = (1 << 48) - 1;
     let mut state = (session.0 as u64 ^ 0xB341_5C00 ^ 0x5_DEEC_E66D) & MASK;
     let mut bytes = [0; 16];
-    for chunk in bytes.chunks_exact_mut(4) {
+    for chunk in bytes.as_chunks_mut().0 {
         state = state.wrapping_mul(0x5_DEEC_E66D).wrapping_add(0xB) & MASK;
-        chunk.copy_from_slice(&((state >> 16) as u32).to_le_bytes());
+        *chunk = ((state >> 16) as u32).to_le_bytes();
     }
     bytes
 }

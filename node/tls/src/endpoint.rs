@@ -90,7 +90,7 @@ pub enum ClientAuth {
 impl Endpoint {
     /// Fails unless a handshake can succeed with these stores and rules.
     pub fn new(keys: Store, trusted: Option<Store>, rules: &Rules) -> Result<Self, Error> {
-        let own = certified_key(keys, &ring::default_provider())?;
+        let own = certified_key(keys, &crate::provider())?;
         let (provider, versions) = rules.for_key(own.key.algorithm())?;
         let certificates = trusted.map(|store| store.trusted).unwrap_or_default();
         let summaries = certificates.iter().map(summary).collect::<Result<_, _>>()?;
@@ -219,7 +219,7 @@ impl Rules {
         &self,
         key: SignatureAlgorithm,
     ) -> Result<(Arc<CryptoProvider>, Vec<&'static SupportedProtocolVersion>), Error> {
-        let mut provider = ring::default_provider();
+        let mut provider = crate::provider();
         let mut versions: Vec<_> = self.versions.iter().map(|it| it.in_rustls()).collect();
         let is_named = |suite: &_| {
             self.suites
@@ -366,7 +366,7 @@ mod tests {
             new.pem(),
         ];
         let store = Store::read(text.concat().as_bytes(), "").unwrap();
-        let found = certified_key(store, &ring::default_provider()).unwrap();
+        let found = certified_key(store, &crate::provider()).unwrap();
         assert_eq!(found.cert, [next.der().clone(), new.der().clone()]);
     }
 }

@@ -11,10 +11,22 @@ mod pinned;
 mod store;
 mod trust;
 
+use rustls::crypto::{CryptoProvider, ring};
+
 pub use endpoint::{ClientAuth, Endpoint, Rules, Summary, Version, is_supported_suite};
 pub use names::{holder, names_host, subject};
 pub use pinned::fingerprint;
 pub use store::Store;
+
+/// The algorithms of every TLS connection in our programs.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but aws-lc is a large C library to compile in each first build"
+)]
+#[must_use]
+pub fn provider() -> CryptoProvider {
+    ring::default_provider()
+}
 
 /// The reason why stores cannot be used. No text holds a password or a key.
 #[derive(Debug, thiserror::Error)]

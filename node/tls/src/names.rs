@@ -69,7 +69,7 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
 /// `None` for anything but valid text. Replacing bad characters would give two subjects the same
 /// name.
 fn text(value: &Any<'_>) -> Option<String> {
-    let bytes = Some(value.data).filter(|_| value.class() == Class::Universal)?;
+    let bytes = (value.class() == Class::Universal).then_some(value.data)?;
     match value.tag() {
         Tag::PrintableString | Tag::Ia5String | Tag::GeneralString | Tag::Utf8String => {
             String::from_utf8(bytes.to_vec()).ok()

@@ -317,7 +317,6 @@ const HINTS_MAX: usize = 64;
 #[cfg(test)]
 mod tests {
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-    use rustls::crypto::ring::default_provider;
 
     use super::*;
 
@@ -353,7 +352,7 @@ mod tests {
         let chain: Vec<_> = chain.iter().rev().map(|it| it.der().clone()).collect();
         let trust = Trust::new(
             vec![trusted.der().clone()],
-            &Arc::new(default_provider()),
+            &Arc::new(crate::provider()),
             true,
         )
         .unwrap();
@@ -365,12 +364,8 @@ mod tests {
     #[test]
     fn a_key_must_be_meant_for_its_use() {
         let root = issue("root", None);
-        let trust = Trust::new(
-            vec![root.der().clone()],
-            &Arc::new(default_provider()),
-            true,
-        )
-        .unwrap();
+        let trust =
+            Trust::new(vec![root.der().clone()], &Arc::new(crate::provider()), true).unwrap();
         let is_trusted = |middle, leaf| {
             let middle = issue(middle, Some(&root));
             let (leaf, chain) = (issue(leaf, Some(&middle)), [middle.der().clone()]);

@@ -39,7 +39,7 @@ impl Backup {
         let folder = self.to.trim_start_matches("file://");
         let parent = Path::new(folder)
             .parent()
-            .filter(|it| !folder.contains("://") && *it != "");
+            .filter(|it| !folder.contains("://") && !it.is_empty());
         if let Some(parent) = parent.filter(|it| !it.exists()) {
             bail!(Exit::NotFound.because(format!(
                 "there is no folder {}. Mount its volume, or create it",

@@ -60,16 +60,14 @@ struct Node<'a> {
 
 impl Node<'_> {
     fn is(&self, word: &str) -> bool {
-        matches!(&self.event, Event::Scalar(text, ..) if text == word)
+        matches!(&self.event, Event::Scalar { value, .. } if value == word)
     }
 
     /// Key and value of a field. Of two, the last one counts.
     fn field(&self, name: &str) -> Option<(&Self, &Self)> {
-        let pair = self
-            .children
-            .chunks_exact(2)
-            .rfind(|pair| pair[0].is(name))?;
-        Some((&pair[0], &pair[1]))
+        let (pairs, _) = self.children.as_chunks();
+        let [key, value] = pairs.iter().rfind(|[key, _]| key.is(name))?;
+        Some((key, value))
     }
 }
 
@@ -78,9 +76,9 @@ fn nodes<'a>(events: &mut impl Iterator<Item = (Event<'a>, Span)>) -> Vec<Node<'
     let mut all = Vec::new();
     while let Some((event, span)) = events.next() {
         let children = match event {
-            Event::MappingEnd | Event::SequenceEnd => break,
-            Event::MappingStart(..) | Event::SequenceStart(..) => nodes(events),
-            Event::Scalar(..) | Event::Alias(_) => Vec::new(),
+            Event::MappingEnd { .. } | Event::SequenceEnd { .. } => break,
+            Event::MappingStart { .. } | Event::SequenceStart { .. } => nodes(events),
+            Event::Scalar { .. } | Event::Alias { .. } => Vec::new(),
             _ => continue,
         };
         all.push(Node {
@@ -118,19 +116,28 @@ fn merge(
         ""
     };
     let style = match &value.event {
-        Event::MappingStart(style, 0, _) => style,
-        Event::Scalar(word, ScalarStyle::Plain, 0, _)
-            if word.is_empty() || text[value.span.byte_range()?] != **word =>
-        {
+        Event::MappingStart {
+            style,
+            anchor_id: 0,
+            ..
+        } => style,
+        Event::Scalar {
+            value: word,
+            style: ScalarStyle::Plain { .. },
+            anchor_id: 0,
+            ..
+        } if word.is_empty() || text[value.span.byte_range()?] != **word => {
             let at = after(':', key_end)?;
             return Some(vec![(at..at, format!(" {}", written(patch, quote)))]);
         }
-        Event::Scalar(
-            _,
-            ScalarStyle::Plain | ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted,
-            0,
-            _,
-        ) => {
+        Event::Scalar {
+            style:
+                ScalarStyle::Plain { .. }
+                | ScalarStyle::SingleQuoted { .. }
+                | ScalarStyle::DoubleQuoted { .. },
+            anchor_id: 0,
+            ..
+        } => {
             return Some(vec![(value.span.byte_range()?, written(patch, quote))]);
         }
         _ => return None,

@@ -148,11 +148,10 @@ async fn identity(place: &Place, name: &str) -> Result<Arc<ClientConfig>> {
     // Key and chain come from one file, so a renewal cannot fall between them.
     let own = place.client_file(name, "keystore.pem").await?;
     let chain = CertificateDer::pem_slice_iter(&own).collect::<Result<_, _>>()?;
-    let config =
-        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain, PrivateKeyDer::from_pem_slice(&own)?)?;
+    let config = ClientConfig::builder_with_provider(Arc::new(tls::provider()))
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_client_auth_cert(chain, PrivateKeyDer::from_pem_slice(&own)?)?;
     Ok(Arc::new(config))
 }
 

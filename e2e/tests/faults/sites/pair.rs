@@ -121,7 +121,7 @@ impl Pair {
     /// Gives the link other conditions. The packets that are underway are lost.
     pub(super) fn set_link(&mut self, conditions: &str) -> Result<()> {
         self.link = None;
-        let ports = [self.relay.port()..=self.relay.port()];
+        let ports = std::iter::once(self.relay.port()..=self.relay.port());
         self.link = Some(SlowLink::start(
             conditions.parse()?,
             &lab_namespace()?,

@@ -317,7 +317,8 @@ fn callers(ca: &Authority, pretender: &Authority, listed: String) -> Result<Vec<
     let mut callers: Vec<_> = key_stores.into_iter().map(with).collect::<Result<_>>()?;
     let mut roots = RootCertStore::empty();
     roots.add(PemObject::from_pem_slice(ca.pem().as_bytes())?)?;
-    let anonymous = ClientConfig::builder()
+    let anonymous = ClientConfig::builder_with_provider(Arc::new(tls::provider()))
+        .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
     callers.extend([

@@ -76,8 +76,8 @@ pub(crate) fn watch_everything(world: &mut World) {
         Fault::Isolate,
         Fault::Heal,
     ]);
-    for client in 0..2 {
-        world.clients[client].mirror = Some(Mirror::default());
+    for client in &mut world.clients[..2] {
+        client.mirror = Some(Mirror::default());
     }
     settle(world);
     for _ in 0..20 {

@@ -198,9 +198,7 @@ fn both_places(first: u64, known: Known, birth: Option<u64>) -> [u8; PLACE + BYT
 }
 
 fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
-    let mut fields = bytes
-        .chunks_exact(8)
-        .map(|chunk| chunk.try_into().map_or(0, u64::from_be_bytes));
+    let mut fields = bytes.as_chunks().0.iter().copied().map(u64::from_be_bytes);
     let (magic, count) = (fields.next()?, fields.next()?);
     let (flushed, accepted, current) = (fields.next()?, fields.next()?, fields.next()?);
     let (base, installing) = (fields.next()?, fields.next()?.cast_signed());

@@ -319,7 +319,7 @@ fn identity(members: &MembersSecret) -> Option<ClientConfig> {
     let (chain, key) = members.leaves.get(&Holder::Operator)?.der();
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(members.trust.iter().map(|it| it.der.clone()));
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("ring supports the default versions")

@@ -105,7 +105,7 @@ impl Credential {
             certificate: chain.next()?,
             intermediates: chain.collect(),
         };
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = tls::provider();
         let (chain, key) = credential.der();
         let matches = CertifiedKey::from_der(chain, key, &provider).is_ok();
         matches.then_some(credential)

@@ -121,7 +121,7 @@ pub(crate) fn check_edit(
         let [old, new] = [before.holder_of_data(role), spec.role(role)].map(|it| &it.storage);
         let [old_log, new_log] = [old, new].map(|it| it.log.as_ref().map(|log| &log.size));
         // The data's volume has more to hold if the log's goes.
-        let old_size = Some(&old.size).filter(|_| old_log.is_none() || new_log.is_some());
+        let old_size = (old_log.is_none() || new_log.is_some()).then_some(&old.size);
         let sizes = [
             ("size", old_size, Some(&new.size)),
             ("log.size", old_log, new_log),

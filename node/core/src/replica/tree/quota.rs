@@ -223,7 +223,7 @@ impl DataTree {
             }
             at = self.nodes.next_below(top, id);
         }
-        self.quotas = Some(top).filter(|_| !roots.is_empty());
+        self.quotas = (!roots.is_empty()).then_some(top);
         for limited in roots {
             self.recount_quota(&limited);
         }

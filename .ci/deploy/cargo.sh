@@ -15,11 +15,12 @@ check_compilers() {
     wanted=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' "$ROOT/Cargo.toml")
     found=$(cargo --version 2> /dev/null | cut -d ' ' -f 2) || found=''
     printf '%s\n' "$wanted" "$found" | sort --version-sort --check=quiet || missing+=("Rust $wanted or later${found:+, not $found}; rustup installs it")
-    python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2> /dev/null || missing+=("Python 3.10 or later")
+    python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2> /dev/null || missing+=("Python 3.15 or later")
     [ -d /usr/share/ca-certificates/mozilla ] || missing+=("the package ca-certificates of Debian or Ubuntu")
     if [ "$(rust_processor)" != "$(uname -m)" ]; then
-        # Ubuntu has /etc/debian_version, too, but not the compiler that .ci/cross installs.
+        # Ubuntu has /etc/debian_version, too, but its servers lack the other processor's packages.
         [[ $EUID = 0 && $(sed -n 's/^ID=//p' /etc/os-release) = debian ]] || missing+=("root on Debian, to install the compilers for $processors")
+        has rustup || missing+=("rustup, to install Rust's library for $processors")
     fi
     [ ${#missing[@]} = "$before" ] || missing+=("or, in place of the above, a running Docker with its plugin buildx, or Podman")
 }

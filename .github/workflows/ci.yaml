@@ -20,14 +20,21 @@ jobs:
     timeout-minutes: 150
     # The tests take programs from Debian's packages. Those that inject faults need root, network namespaces and loop mounts.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged --cgroupns=host --volume /dev:/dev
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - &languages
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: languages
+          create-args: python=3.15 pip gcc=16 go=1.27 openjdk=25 maven=3.10
+          init-shell: none
+      - &on-path
+        run: echo "$MAMBA_ROOT_PREFIX/envs/languages/bin" >> "$GITHUB_PATH"
       - name: Let root use the runner's clone
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # The crates, the fetched programs, and Cargo's target folder.
@@ -53,7 +60,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - *languages
+      - *on-path
       - run: .ci/site target/site
       - uses: actions/upload-pages-artifact@v3
         with:
@@ -77,7 +85,7 @@ jobs:
     needs: ci
     runs-on: ubuntu-24.04
     timeout-minutes: 360
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     permissions:
       contents: read
       packages: write
@@ -85,7 +93,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - *languages
+      - *on-path
       - name: Let root use the runner's clone
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Check that the tag names the version

@@ -2,7 +2,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -45,13 +44,13 @@ static void on_watch(zhandle_t *zk, int type, int state, const char *node, void 
 /* The library gives no handle while a name does not resolve. */
 static void open_session(struct client *client) {
     client->fired = true;
-    while (!(client->zk = zookeeper_init(hosts, on_state, SESSION_MS, NULL, client, 0))) {
+    while (!(client->zk = zookeeper_init(hosts, on_state, SESSION_MS, nullptr, client, 0))) {
         sleep(1);
     }
 }
 
 static int ensure(struct client *client, const char *node, int mode) {
-    int code = zoo_create(client->zk, node, "", 0, &ZOO_OPEN_ACL_UNSAFE, mode, NULL, 0);
+    int code = zoo_create(client->zk, node, "", 0, &ZOO_OPEN_ACL_UNSAFE, mode, nullptr, 0);
     return code == ZNODEEXISTS ? ZOK : code;
 }
 
@@ -75,7 +74,7 @@ static int read_watched(struct client *client) {
     int length = sizeof data;
     struct Stat stat;
     bool watches = atomic_exchange(&client->fired, false);
-    int code = zoo_wget(client->zk, path, watches ? on_watch : NULL, client, data, &length, &stat);
+    int code = zoo_wget(client->zk, path, watches ? on_watch : nullptr, client, data, &length, &stat);
     if (code == ZOK) {
         client->latest = stat.version;
         client->watched = watches ? stat.version : client->watched;
@@ -124,7 +123,7 @@ static void *run(void *argument) {
         }
         usleep(STEP_MS * 1000);
     }
-    return NULL;
+    return nullptr;
 }
 
 int main(int given, char **arguments) {
@@ -141,7 +140,7 @@ int main(int given, char **arguments) {
     pthread_t thread;
     for (int number = 0; number < count; number++) {
         clients[number].number = number;
-        if (pthread_create(&thread, NULL, run, &clients[number]) != 0) {
+        if (pthread_create(&thread, nullptr, run, &clients[number]) != 0) {
             return 1;
         }
         usleep(STEP_MS * 1000 / count);

@@ -72,15 +72,13 @@ def jars(name, *artifacts):
         return f"<dependency>{''.join(f'<{tag}>{part}</{tag}>' for tag, part in parts)}</dependency>"
 
     def fill(folder):
-        need_program("mvn", "maven")
         listed = "".join(map(dependency, artifacts))
         (folder / "pom.xml").write_text(
             "<project><modelVersion>4.0.0</modelVersion><groupId>e2e</groupId><artifactId>clients</artifactId>"
             f"<version>1</version><dependencies>{listed}</dependencies></project>")
-        run("mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies",
+        run("mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies",
             "-DincludeScope=runtime", "-DoutputDirectory=lib", cwd=folder)
 
-    need_program("javac", "default-jdk-headless")
     return f"{provide(name, fill)}/lib/*"
 
 
@@ -104,7 +102,7 @@ def compiled(source, class_path):
 def python(name, *packages):
     """The interpreter of a virtual environment with these packages."""
     def fill(folder):
-        need("python3-venv", "python3-dev", "gcc", "libkrb5-dev")
+        need("libkrb5-dev")
         run(sys.executable, "-m", "venv", "--clear", folder)
         run(folder / "bin/pip", "install", "--quiet", *packages)
 

@@ -64,7 +64,7 @@ static _Noreturn void *serve(void *unused) {
         end.tv_sec += (end.tv_nsec + flush_ns) / SECOND_NS;
         end.tv_nsec = (end.tv_nsec + flush_ns) % SECOND_NS;
         struct seccomp_notif_resp answer = {.id = call.id, .error = flush(&call.data)};
-        while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL) == EINTR) {}
+        while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, nullptr) == EINTR) {}
         if (ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &answer) < 0 && errno != ENOENT) err(1, "cannot answer a call");
     }
 }
@@ -80,9 +80,9 @@ static _Noreturn void supervise(int parent) {
     checked(write(parent, "", 1), "cannot start the program");
     for (int i = 1; i < THREADS; i++) {
         pthread_t thread;
-        if ((errno = pthread_create(&thread, NULL, serve, NULL))) err(1, "cannot start a thread");
+        if ((errno = pthread_create(&thread, nullptr, serve, nullptr))) err(1, "cannot start a thread");
     }
-    serve(NULL);
+    serve(nullptr);
 }
 
 // Returns the descriptor on which this process's flushes arrive.

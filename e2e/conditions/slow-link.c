@@ -84,7 +84,7 @@ static int arrive(struct nfq_q_handle *queue, struct nfgenmsg *message, struct n
 
     int64_t earliest = now() + delay_ns;
     int64_t begin = free_from(packet.direction, earliest);
-    if (begin - earliest > BACKLOG_NS) return nfq_set_verdict(queue, packet.id, NF_DROP, 0, NULL);
+    if (begin - earliest > BACKLOG_NS) return nfq_set_verdict(queue, packet.id, NF_DROP, 0, nullptr);
     packet.due = begin + (kbit ? 8 * SECOND_NS * ntohs(ip->tot_len) / (1000 * kbit) : 0);
     hold(packet);
     return 0;
@@ -95,7 +95,7 @@ static struct timespec release(struct nfq_q_handle *queue) {
     for (struct packet *first; (first = TAILQ_FIRST(&held));) {
         int64_t left = first->due - now();
         if (left > 0) return (struct timespec){left / SECOND_NS, left % SECOND_NS};
-        checked(nfq_set_verdict(queue, first->id, NF_ACCEPT, 0, NULL), "cannot release a packet");
+        checked(nfq_set_verdict(queue, first->id, NF_ACCEPT, 0, nullptr), "cannot release a packet");
         TAILQ_REMOVE(&held, first, order);
         free(first);
     }
@@ -111,7 +111,7 @@ int main(int count, char **arguments) {
     checked(prctl(PR_SET_TIMERSLACK, 1), "cannot make the timers exact");
 
     struct nfq_handle *netfilter = nfq_open();
-    struct nfq_q_handle *queue = netfilter ? nfq_create_queue(netfilter, atoi(arguments[1]), arrive, NULL) : NULL;
+    struct nfq_q_handle *queue = netfilter ? nfq_create_queue(netfilter, atoi(arguments[1]), arrive, nullptr) : nullptr;
     if (!queue) err(1, "the queue needs root and the kernel option NETFILTER_NETLINK_QUEUE");
     checked(nfq_set_mode(queue, NFQNL_COPY_PACKET, HEADER_BYTES), "cannot ask for headers");
     checked(nfq_set_queue_maxlen(queue, PACKETS), "cannot enlarge the queue");
@@ -124,7 +124,7 @@ int main(int count, char **arguments) {
     struct pollfd inputs[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = nfq_fd(netfilter), .events = POLLIN}};
     while (!inputs[0].revents) {
         struct timespec pause = release(queue);
-        checked(ppoll(inputs, 2, &pause, NULL), "cannot wait");
+        checked(ppoll(inputs, 2, &pause, nullptr), "cannot wait");
         if (!inputs[1].revents) continue;
         _Alignas(struct nlmsghdr) char message[4096];
         int length = checked(recv(inputs[1].fd, message, sizeof message, 0), "cannot receive a packet");

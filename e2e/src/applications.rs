@@ -160,7 +160,6 @@ fn with_servers(python: &Path, script: &str, server: &str) -> Result<Command> {
 }
 
 fn java(folder: &Path, class: &str, jar: [&str; 3]) -> Result<Command> {
-    tools::need("javac", "default-jdk-headless")?;
     let [_, artifact, version] = jar;
     let jars = tools::class_path(&format!("{artifact}-{version}").replace('.', "-"), &[jar])?;
     let mut javac = Command::new("javac");

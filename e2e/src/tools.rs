@@ -21,9 +21,9 @@ pub const APACHE_NEWEST: &str = "3.10.0";
 const PROFILE_DIRS: [&str; 4] = ["debug", "release", "images", "dist"];
 const CURATOR_VERSION: &str = "5.9.0";
 const KAZOO: &str = "kazoo==2.11.*";
-const BROWSER: [&str; 2] = ["playwright==1.66.*", "axe-playwright-python==0.1.8"];
+const BROWSER: [&str; 2] = ["playwright==1.66.*", "axe-playwright-python==0.1.10"];
 const DEPENDENCY_PLUGIN: &str =
-    "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies";
+    "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies";
 
 /// Group, artifact and version of the jars that Apache's server needs at run time. All but the
 /// first have the scope "provided" in its own pom.
@@ -74,15 +74,13 @@ pub fn apache_release(version: &str) -> Result<String> {
     class_path(&format!("apache-zookeeper-{version}"), &jars)
 }
 
-/// The Java class path of Curator's recipes, with Apache's client. Installs a compiler if it is
-/// missing.
+/// The Java class path of Curator's recipes, with Apache's client.
 pub fn curator_class_path() -> Result<String> {
     curator_with(apache_version())
 }
 
 /// The same with the client of any release.
 pub fn curator_with(version: &str) -> Result<String> {
-    need("javac", "default-jdk-headless")?;
     let jar = ["org.apache.curator", "curator-recipes", CURATOR_VERSION];
     let own = class_path(
         &format!("curator-{}", CURATOR_VERSION.replace('.', "-")),
@@ -95,8 +93,6 @@ pub fn curator_with(version: &str) -> Result<String> {
 pub fn class_path(name: &str, jars: &[[&str; 3]]) -> Result<String> {
     let dir = cache_dir()?.join(name);
     provision(&dir, || {
-        need("java", "default-jre-headless")?;
-        need("mvn", "maven")?;
         say(format!("downloading {name} with Maven"));
         fs::create_dir_all(&dir)?;
         fs::write(dir.join("pom.xml"), pom(jars))?;
@@ -108,7 +104,6 @@ pub fn class_path(name: &str, jars: &[[&str; 3]]) -> Result<String> {
             "-DoutputDirectory=lib",
         ]))
     })?;
-    need("java", "default-jre-headless")?;
     Ok(format!("{}/*", dir.join("lib").display()))
 }
 
@@ -129,16 +124,9 @@ pub fn browser_python() -> Result<PathBuf> {
 pub fn environment(name: &str, packages: &[&str]) -> Result<PathBuf> {
     let dir = cache_dir()?.join(name);
     provision(&dir, || {
-        need("python3", "python3")?;
-        let venv = || {
-            run(Command::new("python3")
-                .args(["-m", "venv", "--clear"])
-                .arg(&dir))
-        };
-        if venv().is_err() {
-            install("python3-venv")?;
-            venv()?;
-        }
+        run(Command::new("python3")
+            .args(["-m", "venv", "--clear"])
+            .arg(&dir))?;
         say(format!("downloading {} with pip", packages.join(" and ")));
         run(Command::new(dir.join("bin/pip"))
             .args(["install", "--quiet"])
@@ -197,7 +185,7 @@ pub(crate) fn c_program(name: &str, source: &Path, library: &str) -> Result<Path
     provision(&dir, || {
         fs::create_dir_all(&dir)?;
         run(Command::new("cc")
-            .args(["-O2", "-Wall", "-Wextra", "-Werror", "-o"])
+            .args(["-std=gnu23", "-O2", "-Wall", "-Wextra", "-Werror", "-o"])
             .args([&program, source])
             .arg(library))
     })?;
@@ -212,7 +200,6 @@ pub fn test_porcupine() -> Result<()> {
 /// A command of Go in `e2e/porcupine`. Its flags are those of `e2e/bed/root`, so both share the
 /// compiled libraries.
 fn go(command: &str) -> Result<Command> {
-    need("go", "golang-go")?;
     let mut go = Command::new("go");
     go.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/porcupine"))
         .envs([("CGO_ENABLED", "0"), ("GOWORK", "off")])

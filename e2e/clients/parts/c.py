@@ -37,10 +37,10 @@ def cases(kind, folder):
 
 
 def build(folder):
-    tools.need("gcc", "g++", "make", "cmake", "libssl-dev", "libsasl2-dev", "libsasl2-modules", "libsasl2-modules-gssapi-mit")
+    tools.need("make", "libssl-dev", "libsasl2-dev", "libsasl2-modules", "libsasl2-modules-gssapi-mit")
     library = tools.provide("c-client", build_library)
     headers = [f"-I{library / path}" for path in (f"{CLIENT}/include", f"{CLIENT}/generated", "build/include")]
-    tools.run("gcc", "-DTHREADED", "-DHAVE_OPENSSL_H", "-DHAVE_CYRUS_SASL_H", *headers, tools.PROGRAMS / "probe.c", "-o", folder / "probe",
+    tools.run("gcc", "-std=gnu23", "-DTHREADED", "-DHAVE_OPENSSL_H", "-DHAVE_CYRUS_SASL_H", *headers, tools.PROGRAMS / "probe.c", "-o", folder / "probe",
               f"-L{library}/build", "-lzookeeper", "-lhashtable", "-lssl", "-lcrypto", "-lsasl2", "-lpthread", "-lm")
     return folder / "probe"
 

@@ -20,7 +20,7 @@ EXPECTED = {
 
 
 def cases(kind, folder):
-    python = tools.python("patroni", "patroni[zookeeper,psycopg2-binary]==4.1.0", "kazoo[sasl]==2.11.0")
+    python = tools.python("patroni", "patroni[zookeeper,psycopg2-binary]==4.1.6", "kazoo[sasl]==2.11.0")
     made = Certificates(folder / "certificates")
     made.issue("reader")
     made.issue("stranger")

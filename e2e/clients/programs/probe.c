@@ -30,22 +30,22 @@ int main(int count, char **arguments) {
     zoo_sasl_params_t sasl = {.service = "zookeeper", .host = arguments[4], .mechlist = way};
     zhandle_t *zk;
     signal(SIGPIPE, SIG_IGN);
-    setbuf(stdout, NULL);
+    setbuf(stdout, nullptr);
     if (strcmp(way, "tls") == 0) {
-        zk = zookeeper_init_ssl(address, arguments[4], NULL, 10000, NULL, NULL, 0);
+        zk = zookeeper_init_ssl(address, arguments[4], nullptr, 10000, nullptr, nullptr, 0);
     } else {
-        sasl_client_init(NULL);
-        sasl.callbacks = zoo_sasl_make_basic_callbacks(count > 5 ? arguments[5] : NULL, NULL, count > 6 ? arguments[6] : NULL);
-        zk = zookeeper_init_sasl(address, NULL, 10000, NULL, NULL, 0, NULL, &sasl);
+        sasl_client_init(nullptr);
+        sasl.callbacks = zoo_sasl_make_basic_callbacks(count > 5 ? arguments[5] : nullptr, nullptr, count > 6 ? arguments[6] : nullptr);
+        zk = zookeeper_init_sasl(address, nullptr, 10000, nullptr, nullptr, 0, nullptr, &sasl);
     }
     if (!zk) {
         return 1;
     }
     pthread_t thread;
-    pthread_create(&thread, NULL, exit_if_refused, zk);
+    pthread_create(&thread, nullptr, exit_if_refused, zk);
     struct ACL_vector acl;
     struct Stat stat;
-    int code = zoo_create(zk, path, "", 0, &ZOO_CREATOR_ALL_ACL, ZOO_EPHEMERAL, NULL, 0);
+    int code = zoo_create(zk, path, "", 0, &ZOO_CREATOR_ALL_ACL, ZOO_EPHEMERAL, nullptr, 0);
     if (code == ZOK) {
         code = zoo_get_acl(zk, path, &acl, &stat);
     }

@@ -11,7 +11,7 @@ static void end(int signal) {
 
 static void bury(int signal) {
     (void)signal;
-    while (waitpid(-1, NULL, WNOHANG) > 0) {
+    while (waitpid(-1, nullptr, WNOHANG) > 0) {
     }
 }
 

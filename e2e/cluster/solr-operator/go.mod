@@ -1,6 +1,6 @@
 module e2e/cluster/solr-operator
 
-go 1.26.8
+go 1.27.0
 
 require (
 	github.com/apache/solr-operator v0.9.1 // indirect

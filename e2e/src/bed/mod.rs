@@ -144,7 +144,6 @@ impl Drop for Program {
 fn commands() -> Result<[(&'static str, Command); 5]> {
     let source = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/bed"));
     let (built, jars) = (tools::work_dir()?.join("bed"), tools::apache_class_path()?);
-    tools::need("javac", "default-jdk-headless")?;
     let folder = jars.trim_end_matches("/*");
     tools::run(Command::new(source.join("root")).arg(&built).arg(folder))?;
     let java = |class| {

@@ -35,7 +35,6 @@ const BROKER: &str = "
 fn a_broker_moves_in_and_back() -> Result<()> {
     needs::long()?;
     let _alone = crate::alone("Kafka");
-    tools::need("javac", "default-jdk-headless")?;
     // Confluent's image, too, runs the ZooKeeper that comes with Kafka.
     let jars = tools::class_path("kafka-3-9-1", &KAFKA)?;
     let network = Network::new()?;

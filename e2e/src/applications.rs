@@ -42,10 +42,10 @@ impl Application {
     /// Fetches and compiles what is missing, and returns the command to run in `folder`.
     fn command(self, folder: &Path) -> Result<Command> {
         match self {
-            Self::Solr => java(folder, "Solr", SOLR),
-            Self::HBase => java(folder, "HBase", HBASE),
-            Self::Helix => java(folder, "Helix", HELIX),
-            Self::BookKeeper => java(folder, "Bookies", BOOKKEEPER),
+            Self::Solr => java(folder, "Solr", &[SOLR]),
+            Self::HBase => java(folder, "HBase", &HBASE),
+            Self::Helix => java(folder, "Helix", &[HELIX]),
+            Self::BookKeeper => java(folder, "Bookies", &[BOOKKEEPER]),
             Self::Patroni => patroni("postgres.py"),
             Self::PatroniPrimary => patroni("primary.py"),
             Self::ClickHouse => {
@@ -159,9 +159,9 @@ fn with_servers(python: &Path, script: &str, server: &str) -> Result<Command> {
     Ok(command)
 }
 
-fn java(folder: &Path, class: &str, jar: [&str; 3]) -> Result<Command> {
-    let [_, artifact, version] = jar;
-    let jars = tools::class_path(&format!("{artifact}-{version}").replace('.', "-"), &[jar])?;
+fn java(folder: &Path, class: &str, jars: &[[&str; 3]]) -> Result<Command> {
+    let [_, artifact, version] = jars[0];
+    let jars = tools::class_path(&format!("{artifact}-{version}").replace('.', "-"), jars)?;
     let mut javac = Command::new("javac");
     javac.args(["-proc:none", "-cp", &jars, "-sourcepath", SOURCES, "-d"]);
     tools::run(javac.arg(folder).arg(format!("{SOURCES}/{class}.java")))?;
@@ -172,12 +172,21 @@ fn java(folder: &Path, class: &str, jar: [&str; 3]) -> Result<Command> {
     Ok(java)
 }
 
+/// Maven refuses the POM of solr-core 10.0.0 as invalid, and so finds none of its dependencies.
 const SOLR: [&str; 3] = ["org.apache.solr", "solr-test-framework", "9.10.1"];
-const HBASE: [&str; 3] = ["org.apache.hbase", "hbase-server", "2.6.2"];
+/// The Hadoop that HBase brings along does not run on Java 25.
+const HBASE: [[&str; 3]; 5] = [
+    ["org.apache.hbase", "hbase-server", "2.6.7"],
+    ["org.apache.hadoop", "hadoop-auth", HADOOP],
+    ["org.apache.hadoop", "hadoop-common", HADOOP],
+    ["org.apache.hadoop", "hadoop-hdfs", HADOOP],
+    ["org.apache.hadoop", "hadoop-hdfs-client", HADOOP],
+];
+const HADOOP: &str = "3.5.0";
 const HELIX: [&str; 3] = ["org.apache.helix", "helix-core", "2.0.1"];
-const BOOKKEEPER: [&str; 3] = ["org.apache.bookkeeper", "bookkeeper-server", "4.17.3"];
-const PATRONI: &str = "patroni[zookeeper,psycopg3]==4.1.5";
-const CLICKHOUSE: &str = "chdb-core==26.11.1";
+const BOOKKEEPER: [&str; 3] = ["org.apache.bookkeeper", "bookkeeper-server", "4.18.2"];
+const PATRONI: &str = "patroni[zookeeper,psycopg3]==4.1.6";
+const CLICKHOUSE: &str = "chdb-core==26.12.0";
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/applications");
 const DEBIAN_INSTALL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/debian-install");

@@ -8,7 +8,9 @@ from servers import BOTH_VERSIONS, JAAS, SASL_PROVIDER, Server
 
 
 def cases(kind, folder):
-    class_path = tools.compiled("HBase.java", tools.jars("hbase-2-6-2", "org.apache.hbase:hbase-zookeeper:2.6.2"))
+    # The Hadoop that HBase brings along does not run on Java 25.
+    hadoop = [f"org.apache.hadoop:hadoop-{name}:3.5.0" for name in ("auth", "common")]
+    class_path = tools.compiled("HBase.java", tools.jars("hbase-2-6-7", "org.apache.hbase:hbase-zookeeper:2.6.7", *hadoop))
     files = Certificates(folder / "certificates").folder
     with Kdc(folder / "kdc", "TEST.ORG", {"server": "zookeeper/localhost", "master": "hbase/one"}) as kdc:
         settings = {JAAS: kdc.jaas("server", Server="server"), **SASL_PROVIDER, **stores(files, "server.pem", "trust.pem"), **BOTH_VERSIONS,

@@ -9,7 +9,7 @@ CLOUD = "org.apache.solr.common.cloud"
 
 
 def cases(kind, folder):
-    class_path = tools.compiled("Solr.java", tools.jars("solr-9-8-1", "org.apache.solr:solr-solrj-zookeeper:9.8.1"))
+    class_path = tools.compiled("Solr.java", tools.jars("solr-10-0-0", "org.apache.solr:solr-solrj-zookeeper:10.0.0"))
     made = Certificates(folder / "certificates")
     made.pkcs12("client", "client.p12")
     (folder / "client.jaas").write_text(f"Client {{ {digest_login('alice')} }};")
@@ -17,7 +17,7 @@ def cases(kind, folder):
     digest = [f"-DzkACLProvider={CLOUD}.DigestZkACLProvider", f"-DzkCredentialsProvider={CLOUD}.DigestZkCredentialsProvider",
               f"-DzkCredentialsInjector={CLOUD}.VMParamsZkCredentialsInjector", "-DzkDigestUsername=solr", "-DzkDigestPassword=one",
               "-DzkDigestReadonlyUsername=reader", "-DzkDigestReadonlyPassword=two"]
-    sasl = [f"-DzkACLProvider={CLOUD}.SaslZkACLProvider", "-Dsolr.authorization.superuser=alice", f"-D{JAAS}={folder}/client.jaas",
+    sasl = [f"-DzkACLProvider={CLOUD}.SaslZkACLProvider", "-Dsolr.auth.superuser=alice", f"-D{JAAS}={folder}/client.jaas",
             "-Dzookeeper.fips-mode=false"]
     with Server(kind, folder / "server", {**stores(made.folder, "server.pem", "trust.pem"), **digest_users(folder)}) as server:
         def solr(options, path):

@@ -22,7 +22,7 @@ use node_core::proto::client::{OpCode, Request};
 /// The releases of `chdb-core`, with their parts of `work.py`. The older one sends every list as a
 /// filtered one.
 const CLIENTS: [(&str, &[&str]); 2] = [
-    ("26.11.1", &["maps", "transactions", "queues"]),
+    ("26.12.0", &["maps", "transactions", "queues"]),
     ("26.1.0", &["maps"]),
 ];
 

@@ -13,7 +13,7 @@ use super::COMPOSE;
 use super::container::{Network, Process, succeed};
 
 const KAFKA: [[&str; 3]; 2] = [
-    ["org.apache.kafka", "kafka_2.13", "3.9.1"],
+    ["org.apache.kafka", "kafka_2.13", "3.9.2"],
     ["org.slf4j", "slf4j-simple", "1.7.36"],
 ];
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/applications/Topics.java");

@@ -105,20 +105,30 @@ fn there_and_back(operator: Operator, namespace: &Namespace<'_>, chart: &Path) -
     })?;
     let expired = load.finish(&ensemble.addresses()?)?.expired;
     ensure!(expired == 0, "{expired} sessions have expired");
+    restore_by_this_release(operator, &ensemble, wanted, &s3)
+}
 
-    let backup = Zke::on(&s3.url(&format!("zookeeper/{}/demo", namespace.name))).bucket(&s3);
-    let tree = lose(&ensemble, &backup)?;
+/// Loses the ensemble that the old release has backed up last.
+fn restore_by_this_release(
+    operator: Operator,
+    ensemble: &Ensemble<'_>,
+    wanted: Wanted,
+    s3: &S3,
+) -> Result<()> {
+    let namespace = ensemble.namespace;
+    let backup = Zke::on(&s3.url(&format!("zookeeper/{}/demo", namespace.name))).bucket(s3);
+    let tree = lose(ensemble, &backup)?;
     upgrade_chart(operator)?;
     operator.kubectl(&["rollout", "status", "deployment", NAME])?;
     ensemble.apply(&Wanted {
         observers: 0,
         ..wanted
     })?;
-    wait_backed_up(&ensemble)?;
-    let differences = check::differences(&tree, &lasting_nodes(&ensemble)?);
+    wait_backed_up(ensemble)?;
+    let differences = check::differences(&tree, &lasting_nodes(ensemble)?);
     ensure!(differences.is_empty(), "restored: {differences:#?}");
     say(format!("all {} nodes are restored", tree.len()));
-    write_and_wait_for_backup(&ensemble, &backup, "/continued")?;
+    write_and_wait_for_backup(ensemble, &backup, "/continued")?;
     let histories = backup.run(&["check", "-o", "json"])?;
     ensure!(histories.lines().count() == 2, "{histories}");
     Ok(())

@@ -35,7 +35,7 @@ class Selection(NamedTuple):
 class References(NamedTuple):
     """Where the paths in a file lead, apart from other crates."""
 
-    modules: set["Module"]
+    modules: set[Module]
     # The names in paths whose beginning is not known. They may stand for a child of any module.
     names: set[str]
 
@@ -43,7 +43,7 @@ class References(NamedTuple):
 class Module:
     """One file of a test program. `crates` are the names of the program's dependencies."""
 
-    def __init__(self, file: Path, crates: set[str], parent: "Module | None" = None, name: str = "") -> None:
+    def __init__(self, file: Path, crates: set[str], parent: Module | None = None, name: str = "") -> None:
         self.file, self.crates, self.parent, self.name = file, crates, parent, name
         self.path: str = f"{parent.path}{name}::" if parent else ""
         self.folder = file.with_suffix("") if parent and file.name != "mod.rs" else file.parent
@@ -51,11 +51,11 @@ class Module:
         self.code = COMMENT.sub("", DECLARATION.sub("", self.text))
         self.children = [self.child(it) for it in DECLARATION.findall(self.text)]
 
-    def child(self, name: str) -> "Module":
+    def child(self, name: str) -> Module:
         file = self.folder / f"{name}.rs"
         return Module(file if file.exists() else self.folder / name / "mod.rs", self.crates, self, name)
 
-    def all(self) -> Iterator["Module"]:
+    def all(self) -> Iterator[Module]:
         yield self
         for child in self.children:
             yield from child.all()
@@ -69,7 +69,7 @@ class Module:
 
         return WHOLE_TEST.sub(if_it_counts, DECLARATION.sub("", self.text)).rstrip()
 
-    def below(self, names: set[str]) -> Iterator["Module"]:
+    def below(self, names: set[str]) -> Iterator[Module]:
         """The modules to which these names lead from here."""
         for child in self.children:
             if child.name in names:
@@ -104,7 +104,7 @@ class Module:
                 found.names.update(rest if is_known else [first, *rest])
         return found
 
-    def starts(self, first: str, rest: list[str]) -> list["Module"]:
+    def starts(self, first: str, rest: list[str]) -> list[Module]:
         """The modules at which a path may begin. Inside `mod name { … }`, `super` is this file, so no step up is certain."""
         line = [self]
         while line[-1].parent:

@@ -2,12 +2,11 @@
 
 import hashlib
 import os
+import tomllib
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
 from itertools import pairwise
 from pathlib import Path
-
-import tomllib
 
 from . import sources
 from .repository import ROOT, UsageError, files
@@ -77,7 +76,7 @@ class Part:
         paths += (ROOT / name for name in settings.get("KUBECONFIG", "").split(":"))
         return sources.contents(self.packages, self.run) | {path: path.read_bytes() for path in paths if path.is_file()}
 
-    def shards(self, count: int, seeds: int) -> list["Part"]:
+    def shards(self, count: int, seeds: int) -> list[Part]:
         """Divides the seeds among numbered parts, each with its own result."""
         ends = [seeds * number // count for number in range(count + 1)]
         return [
@@ -98,7 +97,7 @@ class Table:
     needs: dict[str, str]
 
     @staticmethod
-    def read() -> "Table":
+    def read() -> Table:
         try:
             table = tomllib.loads((ROOT / ".ci/parts.toml").read_text(encoding="utf-8-sig"))
         except tomllib.TOMLDecodeError as error:

@@ -29,7 +29,7 @@ class CargoTest(NamedTuple):
     words: list[str]
 
     @staticmethod
-    def all_in(commands: list[str]) -> list["CargoTest"]:
+    def all_in(commands: list[str]) -> list[CargoTest]:
         return [CargoTest(shlex.split(it[it.index("cargo test") :])) for it in commands if "cargo test" in it]
 
     def values(self, flag: str) -> list[str]:

@@ -146,6 +146,8 @@ fn with_a_secret_a_password_cannot_be_derived_from_the_session_id() {
     }
     let session = ensemble.client(1).session;
     assert!(!is_guessed(&ensemble, 2, &session));
+    // This client names no zxid. A later session on the third server shows that it has caught up.
+    ensemble.client(3);
     let client = |id, session: &Session| ensemble.client_of(id, session.clone());
     assert!(client(3, &session).is_err(), "it sends it to the others");
     assert_eq!(client(2, &session).unwrap().session.id, session.id);

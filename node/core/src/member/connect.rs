@@ -72,7 +72,8 @@ impl Member {
         let Some(password) = self.ids.password(session) else {
             // The other servers know the secret, which is just being introduced. So the session may
             // well be alive, and the client must not hear that it has expired. But one that is not
-            // in the tree began before a seed, and no server will ever know its secret.
+            // in the tree began before a seed, and no server will ever know its secret. Or it is
+            // so new that its client has seen no reply yet, and holds nothing.
             let may_live = cx.replica.sessions().contains_key(&session)
                 || cx.replica.last_zxid() < request.last_zxid_seen;
             cx.work(match may_live {

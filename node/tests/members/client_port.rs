@@ -200,7 +200,7 @@ fn a_handshake_abandoned_while_the_server_was_busy_takes_no_session() {
     settings.write_all(&text).unwrap();
     drop(settings);
     assert_eq!(ensemble.client(follower).create("/a").unwrap(), 0);
-    assert!(client.exists("/a").unwrap_or(false));
+    assert_eq!(client.create("/b").unwrap(), 0, "it keeps its session");
 }
 
 #[test]

@@ -6,7 +6,7 @@ import struct
 
 from certificates import CA, PASSWORD, SERVER, Certificates
 from probe import REFUSED, Probe, digest_login, refusal, stores, tls
-from servers import APACHE, BOTH_VERSIONS, OURS, Server, digest, digest_users
+from servers import BOTH_VERSIONS, OURS, Server, digest, digest_users
 
 NEEDS_LOGIN = "SESSIONCLOSEDREQUIRESASLAUTH"
 EXISTS, SASL = 3, 102
@@ -24,8 +24,6 @@ SUBJECTS = {
     "multi-valued": ("/DC=org/OU=ops+CN=jane+UID=7", "utf8only", "OU=ops+CN=jane+UID=7,DC=org"),
     "rare": ("/ST=S/L=L/street=R/serialNumber=7/CN=x", "utf8only", "CN=x,2.5.4.5=#130137,STREET=R,L=L,ST=S"),
 }
-# Java 17 reads these types as if they were UTF-8. Our server decodes them.
-GARBLED_BY_APACHE = {"T61String": "CN=M\ufffdller", "BMPString": "CN=gqN\ufffd"}
 SERVER_STORES = {
     "JKS, RSA": ("server.jks", "trust.jks"),
     "JKS, EC, self-signed by keytool": ("own.jks", "trust.jks"),
@@ -125,7 +123,6 @@ def with_both_versions(probe, server, files, keys):
 
 def subjects(probe, server, files):
     for name, (_, _, identity) in SUBJECTS.items():
-        identity = GARBLED_BY_APACHE.get(name, identity) if server.kind == APACHE else identity
         steps = ["who", f"create /{name} x509:{identity}", f"get /{name}"]
         yield f"subject: {name}", probe(server.secure, *steps, settings=tls(files, f"{name}.pem")), f"x509:{identity}"
 
@@ -167,9 +164,7 @@ def server_stores(probe, server, files):
                 result = with_both_versions(probe, subject, files, "client.pem")
         except RuntimeError:
             result = NO_START
-        # Java 17 cannot read such a key.
-        is_unreadable = subject.kind == APACHE and "AES" in name
-        yield f"the server has {name}", result, REFUSED if is_unreadable else "x509:CN=client"
+        yield f"the server has {name}", result, "x509:CN=client"
 
 
 def tls_settings(probe, server, files):

@@ -51,7 +51,8 @@ def build_library(folder):
     tools.run("tar", "xf", download(folder), "--strip-components=1", "-C", folder / "source")
     tools.run("java", "-cp", tools.apache(), "org.apache.jute.compiler.generated.Rcc", "-l", "c",
               folder / "source/zookeeper-jute/src/main/resources/zookeeper.jute", cwd=folder / CLIENT / "generated")
-    tools.run("cmake", "-DWANT_CPPUNIT=OFF", folder / CLIENT, cwd=folder / "build")
+    # It calls FIPS_mode, which OpenSSL 3 does not declare. probe.c defines it.
+    tools.run("cmake", "-DWANT_CPPUNIT=OFF", "-DCMAKE_C_FLAGS=-Wno-implicit-function-declaration", folder / CLIENT, cwd=folder / "build")
     tools.run("make", "zookeeper", cwd=folder / "build")
 
 

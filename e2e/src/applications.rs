@@ -167,6 +167,8 @@ fn java(folder: &Path, class: &str, jars: &[[&str; 3]]) -> Result<Command> {
     tools::run(javac.arg(folder).arg(format!("{SOURCES}/{class}.java")))?;
     let mut java = Command::new("java");
     java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g"])
+        // A bookie would name itself after the IPv6 address of `lo`, and refuse that name.
+        .arg("-Djava.net.preferIPv4Stack=true")
         .args(OPENED.map(|package| format!("--add-opens=java.base/{package}=ALL-UNNAMED")))
         .args(["-cp", &format!(".:{jars}"), "Application", class]);
     Ok(java)

@@ -25,6 +25,7 @@ mod format;
 mod stored;
 mod timelines;
 
+mod ambiguity;
 mod source;
 
 pub mod in_place;

@@ -11,6 +11,7 @@ use node_core::zxid::{Epoch, Zxid};
 use node_storage::StorageError;
 use node_storage::dirs::{self, VERSION_DIR};
 
+use crate::ambiguity::ensure_unambiguous;
 use crate::archive::{self, Archive, Tree};
 use crate::bucket::{self, Bucket};
 use crate::directory::{Directory, Files, files_in};
@@ -225,33 +226,14 @@ impl Source {
         self.part_at(cx, point)?.tree_at(cx, point)
     }
 
-    /// The history to which a point belongs. A time in an abandoned one is ambiguous: two ensembles
-    /// may have run then.
+    /// The history to which a point belongs. A time can be ambiguous: two ensembles may have run
+    /// then.
     pub(crate) fn part_at(&self, cx: &Work, point: Point) -> Result<Part> {
-        let mut parts = self.parts_from(cx, point)?;
-        let part = parts.remove(0);
-        let (Part::Backup(own), Point::Time(_), false) = (part.clone(), point, parts.is_empty())
-        else {
-            return Ok(part);
-        };
-        let stored = wait(Stored::open(own))?;
-        let last = stored.head().map_or(stored.oldest(), |head| head.last.zxid);
-        for later in parts {
-            // An heir never begins below the end of its forerunner.
-            if let Part::Backup(folder) = &later
-                && let Some(begun) = Error::sift(beginning(folder), &mut Vec::new())?
-                && begun.origin == Origin::Fork
-                && begun.first.zxid < last
-            {
-                return Err(Error::OutOfRange {
-                    place: later.place(),
-                    point: point.to_string(),
-                    what: format!(
-                        "that time lies in {}, which was abandoned and may hold another ensemble's data. To read it, name that folder",
-                        part.place()
-                    ),
-                });
-            }
+        let part = self.parts_from(cx, point)?.remove(0);
+        if let (Self::Backup(root, None), Part::Backup(folder), Point::Time(time)) =
+            (self.clone(), part.clone(), point)
+        {
+            wait(async move { ensure_unambiguous(&root, &folder, time).await })?;
         }
         Ok(part)
     }

@@ -54,6 +54,14 @@ impl Timelines {
         self.open().map(|it| it.folder.number).collect()
     }
 
+    /// The history that has ended this one, with its number.
+    pub(crate) fn successor(&self, of: u32) -> Option<(u32, &Beginning)> {
+        let later = self.all.iter().filter(|it| it.folder.number > of);
+        later
+            .filter_map(|it| Some((it.folder.number, it.beginning.as_ref()?)))
+            .find(|(_, later)| later.ends.as_ref().is_none_or(|ends| ends.contains(&of)))
+    }
+
     /// This history and the ended ones: all that its shipper looks after.
     pub(crate) fn behind(self, own: u32) -> Vec<Folder> {
         let folders = self.all.into_iter().map(|it| it.folder);

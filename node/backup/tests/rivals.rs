@@ -1,5 +1,8 @@
 //! No copy locks the original out of its backup, or passes for it.
 
+use std::time::Duration;
+
+use jiff::Timestamp;
 use node_backup::{Error, Origin, Point, ShipOptions, Source};
 
 use crate::model::{Model, read};
@@ -72,7 +75,7 @@ async fn a_clone_that_is_ahead_of_a_quiet_original_does_not_pass_for_it() {
     let (clone, before) = (production.copy(1000), store.objects().await);
     clone.pass(1000);
     let options = ShipOptions {
-        keep: Some(std::time::Duration::ZERO),
+        keep: Some(Duration::ZERO),
         ..ShipOptions::default()
     };
     let shipper = store.shipper_with(&clone, options);
@@ -120,4 +123,72 @@ async fn a_chosen_history_counts_once() {
     let again = chosen.ensure_not_outdated(None).await;
     assert!(matches!(again, Err(Error::Outdated { later: 3, .. })));
     chosen.ensure_not_outdated(Some(3)).await.unwrap();
+}
+
+async fn refusal_at(store: &Store, time: Timestamp) -> String {
+    match read(&store.source(), Point::Time(time)).await {
+        Err(error @ Error::OutOfRange { .. }) => error.to_string(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn a_time_in_a_strangers_history_is_refused_whoever_has_the_higher_zxids() {
+    for (theirs, ours) in [(1, 40), (40, 1)] {
+        let (stranger, production, store) = (Model::new(), Model::new(), Store::default());
+        stranger.elect(theirs);
+        let (last, time) = (stranger.work(1), stranger.now() - Duration::from_secs(1));
+        store.shipper(&stranger).ship(stranger.now()).await.unwrap();
+        production.pass(1);
+        production.elect(ours);
+        production.work(1);
+        let shipper = store.shipper_with(&production, abandoning(1));
+        shipper.ship(production.now()).await.unwrap();
+
+        assert!(refusal_at(&store, time).await.contains("was abandoned"));
+        let tree = read(&named(&store, 1), Point::Time(time)).await.unwrap();
+        assert_eq!(tree, stranger.tree(last));
+    }
+}
+
+#[tokio::test]
+async fn a_time_at_which_two_ensembles_shipped_is_refused() {
+    // An ensemble that was restored once is far above any new one, like an heir.
+    let (production, store) = (Model::new().copy(1000), Store::default());
+    let before = production.now();
+    store.shipper(&production).ship(before).await.unwrap();
+    let stranger = Model::new();
+    stranger.pass(1);
+    stranger.work(1);
+    let time = stranger.now();
+    store.shipper(&stranger).ship(time).await.unwrap();
+    let expected = production.tree(production.last());
+    production.pass(2);
+    production.work(1);
+    let shipper = store.shipper_with(&production, abandoning(2));
+    shipper.ship(production.now()).await.unwrap();
+
+    assert!(refusal_at(&store, time).await.contains("two ensembles"));
+    let tree = read(&named(&store, 1), Point::Time(time)).await.unwrap();
+    assert_eq!(tree, expected);
+    let tree = read(&store.source(), Point::Time(before)).await.unwrap();
+    assert_eq!(tree, expected, "the stranger had not begun");
+    production.is_in(&store.source(), production.last()).await;
+}
+
+#[tokio::test]
+async fn the_times_before_a_restore_need_no_choice() {
+    let (production, store) = (Model::new(), Store::default());
+    let shipper = store.shipper(&production);
+    shipper.ship(production.now()).await.unwrap();
+    let (first, time) = (production.last(), production.now() - Duration::from_secs(1));
+    production.work(2);
+    shipper.ship(production.now()).await.unwrap();
+    let heir = production.copy(1000);
+    heir.pass(1);
+    heir.work(1);
+    let shipper = store.shipper_with(&heir, abandoning(1));
+    shipper.ship(heir.now()).await.unwrap();
+    let tree = read(&store.source(), Point::Time(time)).await.unwrap();
+    assert_eq!(tree, production.tree(first));
 }

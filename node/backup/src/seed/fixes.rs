@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 
 /// A new history begins this many epochs above the highest known one. The old one may have had
 /// elections that nobody knows of.
-pub(crate) const EPOCH_LEAP: i64 = 1000;
+const EPOCH_LEAP: i64 = 1000;
 
 /// The zxid with which the new history begins.
 pub(super) fn start_above(highest: Epoch) -> Result<Zxid> {
@@ -24,6 +24,11 @@ pub(super) fn start_above(highest: Epoch) -> Result<Zxid> {
             "no zxid has room above this epoch. Check the given epoch, and the files acceptedEpoch and currentEpoch",
         )),
     }
+}
+
+/// The old ensemble may have had elections since, which make a seed's leap look smaller.
+pub(crate) fn has_seed_between(earlier: Zxid, later: Zxid) -> bool {
+    later.epoch().0 >= earlier.epoch().0 + EPOCH_LEAP / 2
 }
 
 /// Ends all sessions, also those of which only ephemeral nodes are left, and moves the replica to

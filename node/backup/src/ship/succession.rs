@@ -3,7 +3,7 @@
 use node_core::zxid::Zxid;
 
 use crate::format::Origin;
-use crate::seed::fixes::EPOCH_LEAP;
+use crate::seed::fixes::has_seed_between;
 
 /// An open history that the ensemble cannot continue.
 pub(super) struct DeadEnd {
@@ -35,9 +35,4 @@ impl DeadEnd {
                 None => self.last.is_some_and(is_ahead),
             }
     }
-}
-
-/// The old ensemble may have had elections since, which make a seed's leap look smaller.
-fn has_seed_between(earlier: Zxid, later: Zxid) -> bool {
-    later.epoch().0 >= earlier.epoch().0 + EPOCH_LEAP / 2
 }

@@ -141,6 +141,19 @@ tests:
         eval_time: 40m
         exp_samples: []
 
+  - name: a wrong edit that is to resume an ensemble has its alert
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_suspended{namespace="shop",ensemble="demo"}', values: '1x20'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="shop",ensemble="demo"}', values: '5x20'}
+      - {series: 'zookeeper_operator_ensemble_last_pass_timestamp_seconds{namespace="shop",ensemble="demo"}', values: '0+60x20'}
+      - {series: 'zookeeper_operator_ensemble_leaderless_seconds{namespace="shop",ensemble="demo"}', values: '0+60x20'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="Stalled",status="true",reason="InvalidSpec"}', values: '_x10 1x10'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleInvalidSpec"}', value: 6}]
+
   - name: a resumed ensemble gets five minutes to elect a leader
     interval: 1m
     input_series:

@@ -133,13 +133,14 @@ fn no_expression_has_more_than_eight_lines_and_no_text_more_than_one_query() -> 
 }
 
 #[test]
-fn every_alert_on_an_ensemble_ends_with_the_exception_for_a_suspended_one() -> Result<()> {
+fn a_suspension_silences_every_alert_on_an_ensemble_but_that_on_its_spec() -> Result<()> {
     const SILENCE: &str = "unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1";
     for rule in documents("files/rules")?.iter().flat_map(rules) {
         let is_on_ensemble = rule["annotations"].to_string().contains("$labels.ensemble");
+        let is_silenced = is_on_ensemble && rule["alert"] != "ZooKeeperEnsembleInvalidSpec";
         let last = rule["expr"].as_str().and_then(|it| it.lines().last());
         ensure!(
-            is_on_ensemble == last.is_some_and(|it| it.contains(SILENCE)),
+            is_silenced == last.is_some_and(|it| it.contains(SILENCE)),
             "{rule}"
         );
     }

@@ -16,7 +16,7 @@ groups:
             up or last_over_time(zookeeper_node_epoch[5m]) or last_over_time(zookeeper_operator_ensemble_epoch[5m])
           )
 
-      # 1 silences all alerts on the ensemble. It outlasts a change of the operator, and gives the members time to start again.
+      # 1 silences the alerts on the ensemble. It outlasts a change of the operator, and gives the members time to start again.
       # The first leader ends that time for good, which is why the rule reads its own last value.
       - record: ensemble:zookeeper_suspended:bool
         expr: |-

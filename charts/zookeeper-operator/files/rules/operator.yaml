@@ -3,12 +3,12 @@
 groups:
   - name: zookeeper-operator
     rules:
+      # A suspension does not silence this one: the wrong spec may be the edit that is to resume the ensemble.
       - alert: ZooKeeperEnsembleInvalidSpec
         expr: |-
           max by (namespace, ensemble, reason) (
             zookeeper_operator_ensemble_condition{condition="Stalled", status="true", reason=~"InvalidSpec|BadTemplate"}
           ) == 1
-          unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -2,6 +2,7 @@
 //! the same requests; one applies each at once, the other late. Their proposals must be the same,
 //! and must not fail.
 
+mod restore_quotas;
 mod restore_scope;
 mod tenants;
 

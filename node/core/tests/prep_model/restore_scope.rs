@@ -114,7 +114,11 @@ fn creation(flags: i32) -> Request {
 }
 
 /// One walk, against the tree as it was before the first step.
-fn restore<'a>(both: &mut Both, wanted: &'a DataTree, scope: Scope<'a>) -> Comparison<'a> {
+pub(super) fn restore<'a>(
+    both: &mut Both,
+    wanted: &'a DataTree,
+    scope: Scope<'a>,
+) -> Comparison<'a> {
     let mut comparison = Comparison::within(wanted, scope);
     both.ask_restore(0, "/", Restore::Begin);
     while let Some((path, step)) = comparison.next(both.late.replica.tree()) {

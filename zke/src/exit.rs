@@ -83,7 +83,9 @@ fn of_backup(error: &node_backup::Error) -> (Exit, &'static str) {
     use node_backup::Error;
     match error {
         Error::Invalid { .. } => (Exit::Usage, ""),
-        Error::NoBackup { .. } | Error::OutOfRange { .. } => (Exit::NotFound, ""),
+        Error::NoBackup { .. } | Error::OutOfRange { .. } | Error::Abandoned { .. } => {
+            (Exit::NotFound, "")
+        }
         _ if error.is_forbidden() => (Exit::Denied, " (--super), and check the password"),
         _ if error.is_damage() => (Exit::Failed, ". `check` names the last good zxid"),
         Error::Occupied { .. } => (Exit::Conflict, " (--set-aside)"),

@@ -250,9 +250,14 @@ fn a_time_in_an_abandoned_history_is_refused() {
     production.ok("zke set /app real; zke --super backup --to backup --abandon 2");
     for command in ["get /app", "seed --into new --token one"] {
         let (code, said) = production.run(&format!("zke -s backup --at {during} {command}"));
-        let names_both = said.contains("history.000002") && said.contains("history.000003");
+        let names_both = said.contains("history.000001 or history.000002");
         assert!(code == 3 && names_both, "{said}");
     }
+    let marked = production.ok("zke -s backup check | grep -c 'state   abandoned'");
+    assert_eq!(
+        marked, "2\n",
+        "a standalone server has no id that tells its own past"
+    );
     let named = production.ok(&format!(
         "zke -s backup/history.000002 --at {during} get /app"
     ));

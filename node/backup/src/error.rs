@@ -50,6 +50,15 @@ pub enum Error {
     )]
     Undecided { place: String, open: Vec<u32> },
     #[error(
+        "the present ensemble's backup in {place} has no tree {point}. An abandoned history may have one, perhaps with another ensemble's data. `zke check` describes them. To read one, add its folder to the URL: {}",
+        folders.join(" or ")
+    )]
+    Abandoned {
+        place: String,
+        point: String,
+        folders: Vec<String>,
+    },
+    #[error(
         "history {chosen} of {place} is outdated: history {later} began after its end. To restore that, remove the choice from spec.restore. To go back to {chosen} all the same, abandon history {later} (backup.abandonHistory, or --abandon)"
     )]
     Outdated {

@@ -25,7 +25,7 @@ mod format;
 mod stored;
 mod timelines;
 
-mod ambiguity;
+mod lineage;
 mod source;
 
 pub mod in_place;

@@ -11,13 +11,13 @@ use node_core::zxid::{Epoch, Zxid};
 use node_storage::StorageError;
 use node_storage::dirs::{self, VERSION_DIR};
 
-use crate::ambiguity::ensure_unambiguous;
 use crate::archive::{self, Archive, Tree};
 use crate::bucket::{self, Bucket};
 use crate::directory::{Directory, Files, files_in};
 use crate::error::{Error, Result};
 use crate::folder::Folder;
 use crate::format::{self, Beginning, Head, Object, Origin};
+use crate::lineage;
 use crate::member::{Live, Member};
 use crate::record::Point;
 use crate::single::Single;
@@ -31,7 +31,7 @@ pub enum Source {
     /// The files of a server, or one snapshot file. The end of its log may not be committed.
     Directory(Directory),
     /// A backup. Without the number of a history, a point belongs to the newest one that began
-    /// before it, and only one may be open.
+    /// before it and was not abandoned, and only one may be open.
     Backup(Bucket, Option<u32>),
     /// A running ensemble, as far back as the server's files reach.
     Ensemble(Member),
@@ -138,6 +138,15 @@ impl Source {
         })
     }
 
+    /// The numbers of the histories of a backup that are not the past of the open one. Only their
+    /// folders read them.
+    pub async fn abandoned_histories(&self) -> Result<Vec<u32>> {
+        match self {
+            Self::Backup(bucket, None) => lineage::abandoned(&Timelines::read(bucket).await?).await,
+            Self::Backup(_, Some(_)) | Self::Directory(_) | Self::Ensemble(_) => Ok(Vec::new()),
+        }
+    }
+
     /// Fails if this names a history of a backup, and an open one has begun after its end. That is
     /// so once it was restored, and the choice is then a leftover, unless the later one is
     /// `abandoned`.
@@ -226,16 +235,9 @@ impl Source {
         self.part_at(cx, point)?.tree_at(cx, point)
     }
 
-    /// The history to which a point belongs. A time can be ambiguous: two ensembles may have run
-    /// then.
+    /// The history to which a point belongs.
     pub(crate) fn part_at(&self, cx: &Work, point: Point) -> Result<Part> {
-        let part = self.parts_from(cx, point)?.remove(0);
-        if let (Self::Backup(root, None), Part::Backup(folder), Point::Time(time)) =
-            (self.clone(), part.clone(), point)
-        {
-            wait(async move { ensure_unambiguous(&root, &folder, time).await })?;
-        }
-        Ok(part)
+        Ok(self.parts_from(cx, point)?.remove(0))
     }
 
     /// The histories, oldest first. There is at least one.
@@ -258,25 +260,30 @@ impl Source {
         })
     }
 
-    /// The history to which a point belongs, and the later ones.
+    /// The history to which a point belongs, and the later ones that go on from it.
     pub(crate) fn parts_from(&self, cx: &Work, point: Point) -> Result<Vec<Part>> {
-        let (mut parts, source) = (self.parts(cx)?, self.clone());
-        if let Self::Backup(bucket, None) = self
-            && parts.len() > 1
-            && let open = wait(async move { source.open_histories().await })?
-            && open.len() > 1
-        {
+        let mut parts = self.parts(cx)?;
+        let (Self::Backup(bucket, None), 2..) = (self, parts.len()) else {
+            return Ok(parts);
+        };
+        let source = self.clone();
+        let open = wait(async move { source.open_histories().await })?;
+        let place = bucket.url().to_owned();
+        if open.len() > 1 {
             // A damaged one may have ended the others.
             for number in &open {
                 beginning(&Folder::new(bucket, *number))?;
             }
-            let place = bucket.url().to_owned();
             return Err(Error::Undecided { place, open });
         }
         if point == Point::Latest {
             return Ok(parts.split_off(parts.len() - 1));
         }
-        for index in (1..parts.len()).rev() {
+        let source = self.clone();
+        let abandoned = wait(async move { source.abandoned_histories().await })?;
+        parts.retain(|part| !matches!(part, Part::Backup(it) if abandoned.contains(&it.number)));
+        // Without abandoned ones, the oldest history says itself that a point is too early.
+        for index in (usize::from(abandoned.is_empty())..parts.len()).rev() {
             if let Part::Backup(folder) = &parts[index] {
                 let Beginning { first, .. } = beginning(folder)?;
                 if point.includes(first.zxid, first.time) {
@@ -284,7 +291,18 @@ impl Source {
                 }
             }
         }
-        Ok(parts)
+        // Damage may be why they seem abandoned.
+        for number in &abandoned {
+            beginning(&Folder::new(bucket, *number))?;
+        }
+        if abandoned.is_empty() || point == Point::Zxid(Zxid::ZERO) {
+            return Ok(parts);
+        }
+        Err(Error::Abandoned {
+            place,
+            point: point.to_string(),
+            folders: abandoned.into_iter().map(format::folder_name).collect(),
+        })
     }
 }
 

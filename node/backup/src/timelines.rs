@@ -24,6 +24,16 @@ pub(crate) struct Timeline {
     pub(crate) beginning: Option<Beginning>,
 }
 
+impl Timeline {
+    fn ends(&self, history: u32) -> bool {
+        match self.beginning.as_ref().map(|it| &it.ends) {
+            Some(Some(ends)) => ends.contains(&history),
+            Some(None) => history < self.folder.number,
+            None => false,
+        }
+    }
+}
+
 impl Timelines {
     pub(crate) async fn read(root: &Bucket) -> Result<Self> {
         let (mut all, mut ended) = (Vec::new(), BTreeSet::new());
@@ -54,12 +64,13 @@ impl Timelines {
         self.open().map(|it| it.folder.number).collect()
     }
 
-    /// The history that has ended this one, with its number.
-    pub(crate) fn successor(&self, of: u32) -> Option<(u32, &Beginning)> {
-        let later = self.all.iter().filter(|it| it.folder.number > of);
-        later
-            .filter_map(|it| Some((it.folder.number, it.beginning.as_ref()?)))
-            .find(|(_, later)| later.ends.as_ref().is_none_or(|ends| ends.contains(&of)))
+    /// The histories that this one was the first to end.
+    pub(crate) fn ended_by(&self, heir: u32) -> impl Iterator<Item = &Timeline> {
+        self.all.iter().filter(move |earlier| {
+            let mut all = self.all.iter();
+            let first = all.find(|later| later.ends(earlier.folder.number));
+            first.is_some_and(|later| later.folder.number == heir)
+        })
     }
 
     /// This history and the ended ones: all that its shipper looks after.

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use jiff::Timestamp;
-use node_backup::{Error, Origin, Point, ShipOptions, Source};
+use futures::TryStreamExt;
+use node_backup::{Error, Origin, Point, Progress, ShipOptions, Source};
+use node_core::zxid::Zxid;
 
 use crate::model::{Model, read};
 use crate::store::Store;
@@ -125,55 +126,78 @@ async fn a_chosen_history_counts_once() {
     chosen.ensure_not_outdated(Some(3)).await.unwrap();
 }
 
-async fn refusal_at(store: &Store, time: Timestamp) -> String {
-    match read(&store.source(), Point::Time(time)).await {
-        Err(error @ Error::OutOfRange { .. }) => error.to_string(),
-        other => panic!("{other:?}"),
-    }
+async fn log_of(store: &Store) -> Vec<Zxid> {
+    let all = Point::Zxid(Zxid::ZERO);
+    let log = store.source().transactions(all, &Progress::default());
+    log.map_ok(|it| it.header.zxid).try_collect().await.unwrap()
 }
 
 #[tokio::test]
-async fn a_time_in_a_strangers_history_is_refused_whoever_has_the_higher_zxids() {
-    for (theirs, ours) in [(1, 40), (40, 1)] {
+async fn an_abandoned_strangers_history_is_read_only_by_name() {
+    for (theirs, ours) in [(1, 40), (1, 1), (40, 1)] {
         let (stranger, production, store) = (Model::new(), Model::new(), Store::default());
         stranger.elect(theirs);
-        let (last, time) = (stranger.work(1), stranger.now() - Duration::from_secs(1));
-        store.shipper(&stranger).ship(stranger.now()).await.unwrap();
+        let shipper = store.shipper(&stranger);
+        shipper.ship(stranger.now()).await.unwrap();
+        let (last, time) = (stranger.work(2), stranger.now() - Duration::from_secs(1));
+        shipper.ship(stranger.now()).await.unwrap();
         production.pass(1);
         production.elect(ours);
-        production.work(1);
+        let first = production.work(5);
         let shipper = store.shipper_with(&production, abandoning(1));
         shipper.ship(production.now()).await.unwrap();
+        let own = production.work(1);
+        shipper.ship(production.now()).await.unwrap();
 
-        assert!(refusal_at(&store, time).await.contains("was abandoned"));
+        for point in [Point::Time(time), Point::Zxid(last), Point::Before(last)] {
+            match read(&store.source(), point).await {
+                Err(Error::Abandoned { folders, .. }) => assert_eq!(folders, ["history.000001"]),
+                Err(Error::OutOfRange { .. }) if theirs > ours && point != Point::Time(time) => {}
+                other => panic!("{point}: {other:?}"),
+            }
+        }
+        assert_eq!(log_of(&store).await, [first, own]);
+        assert_eq!(store.source().abandoned_histories().await.unwrap(), [1]);
         let tree = read(&named(&store, 1), Point::Time(time)).await.unwrap();
         assert_eq!(tree, stranger.tree(last));
     }
 }
 
 #[tokio::test]
-async fn a_time_at_which_two_ensembles_shipped_is_refused() {
+async fn a_stranger_that_shipped_meanwhile_hides_no_point_of_the_original() {
     // An ensemble that was restored once is far above any new one, like an heir.
-    let (production, store) = (Model::new().copy(1000), Store::default());
-    let before = production.now();
-    store.shipper(&production).ship(before).await.unwrap();
-    let stranger = Model::new();
-    stranger.pass(1);
-    stranger.work(1);
-    let time = stranger.now();
-    store.shipper(&stranger).ship(time).await.unwrap();
-    let expected = production.tree(production.last());
-    production.pass(2);
-    production.work(1);
-    let shipper = store.shipper_with(&production, abandoning(2));
-    shipper.ship(production.now()).await.unwrap();
+    for production in [Model::new(), Model::new().copy(1000)] {
+        let (stranger, store, first) = (Model::new(), Store::default(), production.last());
+        let shipper = store.shipper(&production);
+        shipper.ship(production.now()).await.unwrap();
+        stranger.work(3);
+        store.shipper(&stranger).ship(stranger.now()).await.unwrap();
+        production.work(8);
+        let shipper = store.shipper_with(&production, abandoning(2));
+        shipper.ship(production.now()).await.unwrap();
+        production.is_in(&store.source(), first).await;
+        let own = Vec::from_iter(production.0.lock().log.range(first..).map(|it| *it.0));
+        assert_eq!(log_of(&store).await, own);
+    }
+}
 
-    assert!(refusal_at(&store, time).await.contains("two ensembles"));
-    let tree = read(&named(&store, 1), Point::Time(time)).await.unwrap();
-    assert_eq!(tree, expected);
-    let tree = read(&store.source(), Point::Time(before)).await.unwrap();
-    assert_eq!(tree, expected, "the stranger had not begun");
-    production.is_in(&store.source(), production.last()).await;
+#[tokio::test]
+async fn a_seed_that_ends_two_histories_is_the_heir_of_neither() {
+    let (production, stranger, store) = (Model::new(), Model::new(), Store::default());
+    for (model, writes) in [(&production, 2), (&stranger, 1)] {
+        model.pass(writes as u64);
+        model.work(writes);
+        store.shipper(model).ship(model.now()).await.unwrap();
+    }
+    let heir = production.copy(1000);
+    let options = ShipOptions {
+        abandon: vec![1, 2],
+        ..ShipOptions::default()
+    };
+    let shipper = store.shipper_with(&heir, options);
+    shipper.ship(heir.now()).await.unwrap();
+    let refusal = read(&store.source(), Point::Zxid(stranger.last())).await;
+    assert!(matches!(refusal, Err(Error::Abandoned { .. })));
 }
 
 #[tokio::test]

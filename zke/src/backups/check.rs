@@ -17,6 +17,7 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
         source.check(&progress.steps()).await?,
         source.histories().await?,
     );
+    let abandoned = source.abandoned_histories().await?;
     drop(progress);
     let (mut is_whole, mut has_gap, mut last) = (true, false, None::<Zxid>);
     for (mut checked, range) in all.into_iter().zip(ranges) {
@@ -41,10 +42,12 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
         }
         last = range.as_ref().map(|it| it.last);
         is_whole &= checked.damage.is_empty();
+        let origin = range.as_ref().and_then(|it| it.origin);
+        let is_abandoned = origin.is_some_and(|(number, _)| abandoned.contains(&number));
         if cx.output.is_json() {
-            output::json(&as_json(&checked, range.as_ref()))?;
+            output::json(&as_json(&checked, range.as_ref(), is_abandoned))?;
         } else {
-            as_text(&checked, range.as_ref())
+            as_text(&checked, range.as_ref(), is_abandoned)
                 .iter()
                 .try_for_each(output::line)?;
         }
@@ -67,12 +70,13 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
     Ok(())
 }
 
-fn as_json(checked: &Checked, range: Option<&History>) -> Value {
+fn as_json(checked: &Checked, range: Option<&History>, is_abandoned: bool) -> Value {
     let (history, origin) = range.and_then(|it| it.origin).unzip();
     json!({
         "place": checked.place,
         "history": history,
         "origin": origin,
+        "abandoned": is_abandoned,
         "ensemble": range.and_then(|it| it.ensemble).map(|id| format!("{id:#x}")),
         "first": range.map(|it| it.first.to_string()),
         "since": range.and_then(|it| it.since),
@@ -86,7 +90,7 @@ fn as_json(checked: &Checked, range: Option<&History>) -> Value {
     })
 }
 
-fn as_text(checked: &Checked, range: Option<&History>) -> Vec<String> {
+fn as_text(checked: &Checked, range: Option<&History>, is_abandoned: bool) -> Vec<String> {
     let verdict = if checked.damage.is_empty() {
         "intact"
     } else {
@@ -121,6 +125,9 @@ fn as_text(checked: &Checked, range: Option<&History>) -> Vec<String> {
                 .ensemble
                 .map(|id| format!("  of      ensemble {id:#x}")),
         );
+    }
+    if is_abandoned {
+        lines.push("  state   abandoned; to read it, name this folder".into());
     }
     lines.extend(
         checked

@@ -227,7 +227,7 @@ impl Shipper {
             .filter(|(at, _)| now < *at + GAP_SHOWN);
         let rival = rounds.rivals.last().map(|other| {
             format!(
-                "this ensemble ships to history {}, but history {other} is another's, so a restore will ask which to take. If that one is gone, or is a copy that you have stopped, abandon history {other} (backup.abandonHistory, or --abandon)",
+                "this ensemble ships to history {}, but history {other} is another's, so a restore must name one. If that one is gone, or is a copy that you have stopped, abandon history {other} (backup.abandonHistory, or --abandon)",
                 chain.folder.number
             )
         });

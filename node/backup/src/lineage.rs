@@ -1,0 +1,64 @@
+//! Which histories of a backup are the past of the ensemble that ships to it now.
+//!
+//! The others were abandoned. They may be a copy's or a stranger's, with the same times and zxids,
+//! so a reader gets them only by name.
+
+use crate::error::{Error, Result};
+use crate::format::{Beginning, Head, Object, Origin};
+use crate::seed::fixes::has_seed_between;
+use crate::timelines::{Timeline, Timelines};
+
+/// The histories that do not lead to the newest one. None while several are open.
+pub(crate) async fn abandoned(timelines: &Timelines) -> Result<Vec<u32>> {
+    if timelines.open().count() > 1 {
+        return Ok(Vec::new());
+    }
+    let mut others = Vec::from_iter(timelines.all.iter().map(|it| it.folder.number));
+    let mut next = timelines.all.last();
+    while let Some(timeline) = next {
+        others.retain(|it| *it != timeline.folder.number);
+        next = forerunner(timelines, timeline).await?;
+    }
+    Ok(others)
+}
+
+/// The history that `heir` goes on from, among those that it has ended. If two could be that one,
+/// none is.
+async fn forerunner<'a>(timelines: &'a Timelines, heir: &Timeline) -> Result<Option<&'a Timeline>> {
+    let Some(beginning) = &heir.beginning else {
+        return Ok(None);
+    };
+    let ended = Vec::from_iter(timelines.ended_by(heir.folder.number));
+    let mut found = Vec::new();
+    for timeline in &ended {
+        let Some(end) = end(timeline).await? else {
+            continue;
+        };
+        let is_same = beginning.ensemble.zip(end.ensemble).map(|(a, b)| a == b);
+        // A seed lies above all histories, so only an id tells one of several.
+        if continues(beginning, end, is_same) && (ended.len() == 1 || is_same == Some(true)) {
+            found.push(*timeline);
+        }
+    }
+    Ok(found.pop().filter(|_| found.is_empty()))
+}
+
+/// True if a history can go on from `end`: after a seed, a gap or damage, or as a fork of the same
+/// ensemble that is not behind. `is_same` is `None` without ids.
+fn continues(beginning: &Beginning, end: Head, is_same: Option<bool>) -> bool {
+    let (last, first) = (end.last.zxid, beginning.first.zxid);
+    has_seed_between(last, first)
+        || match beginning.origin {
+            Origin::Gap | Origin::Damage => is_same != Some(false),
+            Origin::First | Origin::Fork => is_same == Some(true) && first >= last,
+        }
+}
+
+/// The head of a history. If that is damaged, it reaches at least as far as its beginning.
+async fn end(timeline: &Timeline) -> Result<Option<Head>> {
+    let head = Error::sift(timeline.folder.note(Object::Head).await, &mut Vec::new())?;
+    Ok(head.or(timeline.beginning.as_ref().map(|it| Head {
+        ensemble: it.ensemble,
+        ..Head::at(it.first)
+    })))
+}

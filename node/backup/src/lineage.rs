@@ -22,31 +22,42 @@ pub(crate) async fn abandoned(timelines: &Timelines) -> Result<Vec<u32>> {
     Ok(others)
 }
 
-/// The history that `heir` goes on from, among those that it has ended. If two could be that one,
-/// none is.
+/// The history that `heir` goes on from: the last of its own ensemble, or else the only one that it
+/// has ended.
 async fn forerunner<'a>(timelines: &'a Timelines, heir: &Timeline) -> Result<Option<&'a Timeline>> {
     let Some(beginning) = &heir.beginning else {
         return Ok(None);
     };
-    let ended = Vec::from_iter(timelines.ended_by(heir.folder.number));
-    let mut found = Vec::new();
-    for timeline in &ended {
+    let (mut own, mut ended) = (Vec::new(), Vec::new());
+    let earlier = timelines.all.iter();
+    for timeline in earlier.filter(|it| it.folder.number < heir.folder.number) {
         let Some(end) = end(timeline).await? else {
             continue;
         };
-        let is_same = beginning.ensemble.zip(end.ensemble).map(|(a, b)| a == b);
-        // A seed lies above all histories, so only an id tells one of several.
-        if continues(beginning, end, is_same) && (ended.len() == 1 || is_same == Some(true)) {
-            found.push(*timeline);
+        if beginning.ensemble.is_some() && beginning.ensemble == end.ensemble {
+            own.push((timeline, end));
+        }
+        if timelines.successor(timeline.folder.number) == Some(heir.folder.number) {
+            ended.push((timeline, end));
         }
     }
-    Ok(found.pop().filter(|_| found.is_empty()))
+    // A copy of the volumes has the original's id.
+    let own_ended = ended
+        .iter()
+        .filter(|(_, end)| end.ensemble == beginning.ensemble);
+    let found = match (own.last(), &ended[..]) {
+        (Some(last), _) if own_ended.count() < 2 => Some(*last),
+        (None, [only]) => Some(*only),
+        _ => None,
+    };
+    Ok(found.and_then(|(timeline, end)| continues(beginning, end).then_some(timeline)))
 }
 
 /// True if a history can go on from `end`: after a seed, a gap or damage, or as a fork of the same
-/// ensemble that is not behind. `is_same` is `None` without ids.
-fn continues(beginning: &Beginning, end: Head, is_same: Option<bool>) -> bool {
+/// ensemble that is not behind.
+fn continues(beginning: &Beginning, end: Head) -> bool {
     let (last, first) = (end.last.zxid, beginning.first.zxid);
+    let is_same = beginning.ensemble.zip(end.ensemble).map(|(a, b)| a == b);
     has_seed_between(last, first)
         || match beginning.origin {
             Origin::Gap | Origin::Damage => is_same != Some(false),

@@ -64,13 +64,10 @@ impl Timelines {
         self.open().map(|it| it.folder.number).collect()
     }
 
-    /// The histories that this one was the first to end.
-    pub(crate) fn ended_by(&self, heir: u32) -> impl Iterator<Item = &Timeline> {
-        self.all.iter().filter(move |earlier| {
-            let mut all = self.all.iter();
-            let first = all.find(|later| later.ends(earlier.folder.number));
-            first.is_some_and(|later| later.folder.number == heir)
-        })
+    /// The first history that has ended this one.
+    pub(crate) fn successor(&self, of: u32) -> Option<u32> {
+        let mut all = self.all.iter();
+        all.find(|it| it.ends(of)).map(|it| it.folder.number)
     }
 
     /// This history and the ended ones: all that its shipper looks after.

@@ -89,7 +89,7 @@ async fn a_clone_that_is_ahead_of_a_quiet_original_does_not_pass_for_it() {
 #[tokio::test]
 async fn an_original_that_was_abandoned_by_mistake_is_back_after_one_round() {
     let (production, store) = (Model::new(), Store::default());
-    let shipper = store.shipper(&production);
+    let (shipper, first) = (store.shipper(&production), production.last());
     shipper.back_up(production.now()).await.unwrap();
     let clone = production.copy(1000);
     let heir = store.shipper_with(&clone, abandoning(1));
@@ -102,6 +102,12 @@ async fn an_original_that_was_abandoned_by_mistake_is_back_after_one_round() {
     assert_eq!(choices(&store).await, [2, 3]);
     let origins = [Origin::First, Origin::Fork, Origin::Fork];
     assert_eq!(store.origins().await, origins);
+
+    production.work(1);
+    let shipper = store.shipper_with(&production, abandoning(2));
+    shipper.ship(production.now()).await.unwrap();
+    assert_eq!(store.source().abandoned_histories().await.unwrap(), [2]);
+    production.is_in(&store.source(), first).await;
 }
 
 #[tokio::test]

@@ -13,27 +13,32 @@ pub(crate) async fn abandoned(timelines: &Timelines) -> Result<Vec<u32>> {
     if timelines.open().count() > 1 {
         return Ok(Vec::new());
     }
+    let mut ends = Vec::new();
+    for timeline in &timelines.all {
+        ends.extend(end(timeline).await?.map(|head| (timeline, head)));
+    }
     let mut others = Vec::from_iter(timelines.all.iter().map(|it| it.folder.number));
     let mut next = timelines.all.last();
     while let Some(timeline) = next {
         others.retain(|it| *it != timeline.folder.number);
-        next = forerunner(timelines, timeline).await?;
+        next = forerunner(timelines, &ends, timeline);
     }
     Ok(others)
 }
 
 /// The history that `heir` goes on from: the last of its own ensemble, or else the only one that it
 /// has ended.
-async fn forerunner<'a>(timelines: &'a Timelines, heir: &Timeline) -> Result<Option<&'a Timeline>> {
-    let Some(beginning) = &heir.beginning else {
-        return Ok(None);
-    };
+fn forerunner<'a>(
+    timelines: &Timelines,
+    ends: &[(&'a Timeline, Head)],
+    heir: &Timeline,
+) -> Option<&'a Timeline> {
+    let beginning = heir.beginning.as_ref()?;
     let (mut own, mut ended) = (Vec::new(), Vec::new());
-    let earlier = timelines.all.iter();
-    for timeline in earlier.filter(|it| it.folder.number < heir.folder.number) {
-        let Some(end) = end(timeline).await? else {
-            continue;
-        };
+    let earlier = ends
+        .iter()
+        .filter(|(it, _)| it.folder.number < heir.folder.number);
+    for &(timeline, end) in earlier {
         if beginning.ensemble.is_some() && beginning.ensemble == end.ensemble {
             own.push((timeline, end));
         }
@@ -50,7 +55,7 @@ async fn forerunner<'a>(timelines: &'a Timelines, heir: &Timeline) -> Result<Opt
         (None, [only]) => Some(*only),
         _ => None,
     };
-    Ok(found.and_then(|(timeline, end)| continues(beginning, end).then_some(timeline)))
+    found.and_then(|(timeline, end)| continues(beginning, end).then_some(timeline))
 }
 
 /// True if a history can go on from `end`: after a seed, a gap or damage, or as a fork of the same

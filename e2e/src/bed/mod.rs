@@ -47,7 +47,6 @@ impl Bed {
         clients: usize,
         tls: Option<&Path>,
     ) -> Result<Self> {
-        let hosts = Vec::from_iter(servers.iter().map(ToString::to_string)).join(",");
         let mut programs = Vec::new();
         for (library, mut command) in commands()? {
             // Debian's C library has no TLS.
@@ -55,6 +54,7 @@ impl Bed {
                 continue;
             }
             let log = dir.with_file_name(format!("{name}-{library}.txt"));
+            let hosts = connect_string(library, servers);
             command.args([&hosts, &clients.to_string(), &format!("/{name}-{library}")]);
             let errors = File::create(log.with_extension("errors.txt"))?;
             command.args(tls).stdout(File::create(&log)?).stderr(errors);
@@ -139,6 +139,16 @@ impl Drop for Program {
         // An error means that it has ended already.
         let _ = self.process.kill().and_then(|()| self.process.wait());
     }
+}
+
+/// The list that the guide for clients recommends. The C library steps twice for each failed
+/// attempt (ZOOKEEPER-2466), so with two addresses it would wait for the member that has gone.
+fn connect_string(library: &str, servers: &[SocketAddr]) -> String {
+    let mut hosts = Vec::from_iter(servers.iter().map(ToString::to_string));
+    if library == "c" && hosts.len() == 2 {
+        hosts.push(hosts[0].clone());
+    }
+    hosts.join(",")
 }
 
 fn commands() -> Result<[(&'static str, Command); 5]> {

@@ -13,7 +13,9 @@ spec:
     metadata:
       labels:
         {{- $selector := include "operator.selector" . | fromYaml }}
-        {{- toYaml (mergeOverwrite (include "operator.labels" . | fromYaml) .Values.podLabels $selector) | nindent 8 }}
+        {{- /* Flux gives a chart from Git a new version with each commit, which is no reason for new pods. */}}
+        {{- $labels := omit (include "operator.labels" . | fromYaml) "helm.sh/chart" }}
+        {{- toYaml (mergeOverwrite $labels .Values.podLabels $selector) | nindent 8 }}
       {{- with mergeOverwrite (dict) .Values.commonAnnotations .Values.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}

@@ -92,6 +92,7 @@ fn manage(stage: &Stage) -> Result<()> {
     say(format!("the longest pause took {pause}"));
     ensure!(load.finish(&ensemble.addresses()?)?.expired == 0);
 
+    let operators = stage.operator.pod_names()?;
     flux.push(None)?;
     (namespace.cluster).wait("the ensemble to be pruned", AT_REST, || {
         let left = namespace.list(&format!("{KIND},hpa,pods"), "")?;
@@ -100,6 +101,10 @@ fn manage(stage: &Stage) -> Result<()> {
     flux.push(Some(ENSEMBLE))?;
     ensemble.wait_at_rest(AT_REST)?;
     zke(&ensemble, &["get", "/kept"]).context("pruning has lost the data")?;
+    ensure!(
+        stage.operator.pod_names()? == operators,
+        "a commit to the ensembles has replaced the operator's pods"
+    );
     stage.operator.check_rights()
 }
 
@@ -202,10 +207,13 @@ impl Flux {
         Ok(flux)
     }
 
-    /// Makes this the only manifest in Git, and waits until Flux has applied that.
+    /// Makes this the only manifest in Git, and waits until Flux has applied that. Each commit is
+    /// also a new version of the chart, so Flux upgrades the release.
     fn push(&self, manifest: Option<&str>) -> Result<()> {
         self.commit(manifest)?;
         self.reconcile("gitrepository/zookeeper")?;
+        self.reconcile(&format!("helmchart/flux-system-{NAME}"))?;
+        self.reconcile(&format!("helmrelease/{NAME}"))?;
         self.reconcile("kustomization/ensembles")
     }
 

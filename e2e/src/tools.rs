@@ -122,9 +122,14 @@ pub fn browser_python() -> Result<PathBuf> {
 
 /// The interpreter of a virtual environment with these packages.
 pub fn environment(name: &str, packages: &[&str]) -> Result<PathBuf> {
+    environment_of(Path::new("python3"), name, packages)
+}
+
+/// The same, for packages that need another Python than the machine's.
+pub fn environment_of(python: &Path, name: &str, packages: &[&str]) -> Result<PathBuf> {
     let dir = cache_dir()?.join(name);
     provision(&dir, || {
-        run(Command::new("python3")
+        run(Command::new(python)
             .args(["-m", "venv", "--clear"])
             .arg(&dir))?;
         say(format!("downloading {} with pip", packages.join(" and ")));

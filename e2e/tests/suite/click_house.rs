@@ -25,6 +25,8 @@ const CLIENTS: [(&str, &[&str]); 2] = [
     ("26.12.0", &["maps", "transactions", "queues"]),
     ("26.1.0", &["maps"]),
 ];
+/// The older release has no build for a later one.
+const PYTHON: &str = "python3.14";
 
 #[test]
 fn the_real_client_uses_each_operation_and_apache_has_the_same_tree() -> Result<()> {
@@ -103,11 +105,10 @@ fn writes_are_refused_in_order(learner: SocketAddr) -> Result<()> {
 }
 
 fn work(version: &str, port: u16, parts: &[&str]) -> Result<()> {
-    let (name, package) = (
-        format!("chdb-{}", version.replace('.', "-")),
-        format!("chdb-core=={version}"),
-    );
-    let python = tools::environment(&name, &[&package, "kazoo==2.11.*"])?;
+    let name = format!("chdb-{version}-{PYTHON}").replace('.', "-");
+    let package = format!("chdb-core=={version}");
+    let packages = [&package, "kazoo==2.11.*"];
+    let python = tools::environment_of(&tools::packaged(PYTHON)?, &name, &packages)?;
     let dir = tempfile::tempdir_in(tools::work_dir()?)?;
     let program = concat!(env!("CARGO_MANIFEST_DIR"), "/click_house/work.py");
     let mut command = Command::new("timeout");

@@ -14,7 +14,8 @@ fn certificates_leave_a_ca_of_cert_managers_before_it_ends() {
     play(async || {
         let tls = json!({"issuerRef": {"name": "by-the-recipe"}, "clientGracePeriod": "1s"});
         let mut sim = running(with_tls(tls)).await;
-        for _ in 0..50 {
+        // A quick run outlasts one CA of 90 days, and a long one two.
+        for _ in 0..depth::pick(24, 50) {
             sim.world.lock().store.now += SignedDuration::from_hours(4 * 24);
             sim.steps(25).await?;
             let end = sim.status()["tls"]["certificatesExpireAt"].take();

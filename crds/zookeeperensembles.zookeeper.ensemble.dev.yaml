@@ -4079,7 +4079,7 @@ spec:
                 type: object
               observedAt:
                 description: |-
-                  When the members were last queried. It is only written together with other changes, so it
+                  When the members were last queried. It is written with other changes, and every 30 s, so it
                   may lag behind.
                 format: date-time
                 nullable: true
@@ -8676,7 +8676,7 @@ spec:
                 type: object
               observedAt:
                 description: |-
-                  When the members were last queried. It is only written together with other changes, so it
+                  When the members were last queried. It is written with other changes, and every 30 s, so it
                   may lag behind.
                 format: date-time
                 nullable: true

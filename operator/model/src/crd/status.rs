@@ -26,7 +26,7 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
-    /// When the members were last queried. It is only written together with other changes, so it
+    /// When the members were last queried. It is written with other changes, and every 30 s, so it
     /// may lag behind.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_at: Option<Time>,

@@ -234,6 +234,8 @@ mutants! {
     LeaderAsksNobodyForSeats,
     /// A copy votes without having heard every voter.
     CopiesHearNobody,
+    /// A copy that leads lets the sessions return that it has found.
+    CopyKeepsSessions,
     /// A history leads that is shorter than one that is known.
     FloorIsIgnored,
     /// Empty voters begin anew beside an observer that has data.

@@ -541,10 +541,7 @@ impl Ensemble {
                 self.queue
                     .push_back((id, Event::Input(Input::RequestRound)));
             }
-            Notice::EvictSessions
-            | Notice::LearnerTouched { .. }
-            | Notice::Serve { .. }
-            | Notice::StopServing => {}
+            Notice::LearnerTouched { .. } | Notice::Serve(_) | Notice::StopServing => {}
             other => panic!("{other:?} was not expected"),
         }
     }

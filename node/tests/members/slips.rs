@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use node::storage::files::FileSystem;
 use node::storage::simulated::SimDisk;
 use zoo::answers::Srvr;
 
@@ -22,6 +23,14 @@ fn with_identity() -> (Ensemble, u64) {
 fn file(disk: &SimDisk, name: &str) -> PathBuf {
     let mut paths = disk.paths().into_iter();
     paths.find(|path| path.ends_with(name)).unwrap()
+}
+
+/// Stops a server, and makes its files look like a copy.
+fn stop_and_copy(ensemble: &mut Ensemble, id: usize) {
+    ensemble.stop(id);
+    let disk = ensemble.disk(id);
+    let marks = file(disk, "zookeeper-node.marks");
+    disk.set_birth(&marks, !disk.birth(&marks).unwrap());
 }
 
 #[test]
@@ -56,18 +65,18 @@ fn a_server_does_not_start_on_the_disk_of_another_ensemble_than_its_own() {
 fn copies_of_all_voters_keep_the_data_and_end_the_sessions() {
     let (mut ensemble, _) = with_identity();
     let session = ensemble.client_for(1, 40_000).session;
+    ensemble.client_for(1, 2_000);
     for id in 1..=3 {
-        ensemble.stop(id);
-        let disk = ensemble.disk(id);
-        disk.set_birth(&file(disk, "zookeeper-node.marks"), 1);
+        stop_and_copy(&mut ensemble, id);
     }
     (1..=3).for_each(|id| ensemble.run(id));
     (1..=3).for_each(|id| ensemble.wait_until_serving(id));
-    assert!(ensemble.client(2).exists("/a").unwrap());
-    let sessions = || ensemble.count(1, "global_sessions");
-    wait("only the new session is left", || sessions() <= 1);
+    // It cannot be resumed, though its timeout is far from over.
     let resumed = ensemble.client_of(1, session.clone()).unwrap();
     assert_ne!(resumed.session.id, session.id);
+    let sessions = || ensemble.count(1, "global_sessions");
+    wait("only the two long sessions are left", || sessions() == 2);
+    assert!(ensemble.client(2).exists("/a").unwrap());
 }
 
 #[test]
@@ -75,9 +84,7 @@ fn a_copy_that_was_granted_its_seat_keeps_it_when_a_second_copy_comes() {
     let (mut ensemble, _) = with_identity();
     let leader = ensemble.leader().unwrap();
     for id in (1..=3).filter(|id| *id != leader) {
-        ensemble.stop(id);
-        let disk = ensemble.disk(id);
-        disk.set_birth(&file(disk, "zookeeper-node.marks"), 1);
+        stop_and_copy(&mut ensemble, id);
         ensemble.run(id);
         ensemble.wait_until_serving(id);
     }

@@ -34,7 +34,7 @@ use crate::jute::DecodeError;
 use crate::member::prep::WriteRequest;
 use crate::member::session::{Owner, SessionIds};
 use crate::peer::Peer;
-use crate::peer::effect::{self, Effect, Effects, Input, LogCommand, Notice};
+use crate::peer::effect::{self, Effect, Effects, Input, LogCommand, Notice, Terms};
 use crate::proto::client::{ConnectRequest, OpCode, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::SessionTimeout;
@@ -414,8 +414,7 @@ impl Member {
     fn notice(&mut self, cx: &mut Context<'_>, notice: Notice) {
         match notice {
             Notice::Commit(proposal) => self.commit(cx, proposal),
-            Notice::Serve { records_moves } => self.begin_route(cx, records_moves),
-            Notice::EvictSessions => self.evict_all_sessions(),
+            Notice::Serve(terms) => self.begin_route(cx, terms),
             Notice::StopServing => self.stop_serving(cx),
             Notice::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Notice::SyncReply => self.sync_reply(cx),
@@ -516,20 +515,20 @@ impl Member {
     }
 
     /// Asks the caller to apply the history. This server serves when that is done.
-    fn settle(&mut self, cx: &mut Context<'_>, records_moves: bool) {
-        self.service.settle(records_moves);
+    fn settle(&mut self, cx: &mut Context<'_>, terms: Terms) {
+        self.service.settle(terms);
         cx.out.settle = true;
     }
 
     fn settled(&mut self, cx: &mut Context<'_>) {
-        let Mode::Settling { records_moves } = *self.service.mode() else {
+        let Mode::Settling(terms) = *self.service.mode() else {
             return;
         };
         let is_fenced = self.returns_to_leader();
         let period = Period {
             epoch: self.peer.current_epoch(),
             from: cx.clock.now,
-            records_moves,
+            records_moves: terms.records_moves,
             has_route: self.may_name_route(),
         };
         self.show_config(cx);
@@ -537,6 +536,9 @@ impl Member {
             self.start_leading(cx, period);
         } else {
             self.service.begin(period, None);
+        }
+        if terms.evicts_sessions && !mutant!(CopyKeepsSessions) {
+            self.evict_all_sessions();
         }
         if self.policy.has_local_sessions() {
             self.ask_for_approval(cx);

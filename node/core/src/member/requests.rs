@@ -7,7 +7,7 @@ use super::session::Owner;
 use super::work::Work;
 use super::{Context, Member, Mode};
 use crate::limits::Limit;
-use crate::peer::effect::{Forward, Input, LinkId};
+use crate::peer::effect::{Forward, Input, LinkId, Terms};
 use crate::peer::site::{changes_membership, may_request};
 use crate::proto::client::{OpCode, Request, Response};
 use crate::proto::code::ErrorCode;
@@ -92,7 +92,7 @@ impl Member {
             }
             Mode::Learner(_) => self.forward(cx, request),
             // The next leader will get it.
-            Mode::Stopped | Mode::AwaitingFence | Mode::Settling { .. } => {}
+            Mode::Stopped | Mode::AwaitingFence | Mode::Settling(_) => {}
         }
     }
 
@@ -111,7 +111,11 @@ impl Member {
 
     pub(super) fn sync_reply(&mut self, cx: &mut Context<'_>) {
         if let Mode::AwaitingFence = self.service.mode() {
-            self.settle(cx, self.service.period().records_moves);
+            let terms = Terms {
+                records_moves: self.service.period().records_moves,
+                evicts_sessions: false,
+            };
+            self.settle(cx, terms);
         } else if let Some((session, place)) = self.service.syncs().and_then(|it| it.pop_front()) {
             self.pipeline.answer(session, place);
             self.release_answers(cx, session);

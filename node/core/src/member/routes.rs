@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 use super::prep::WriteRequest;
 use super::{Context, Member};
-use crate::peer::effect::LinkId;
+use crate::peer::effect::{LinkId, Terms};
 use crate::proto::client::Request;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::Route;
@@ -52,10 +52,10 @@ impl Fences {
 impl Member {
     /// The peer is in sync. Serves once the history is applied, and the fence is answered if one is
     /// needed.
-    pub(super) fn begin_route(&mut self, cx: &mut Context<'_>, records_moves: bool) {
+    pub(super) fn begin_route(&mut self, cx: &mut Context<'_>, terms: Terms) {
         self.route = self.route.next();
         if !self.returns_to_leader() || mutant!(ResentWithoutFence) {
-            return self.settle(cx, records_moves);
+            return self.settle(cx, terms);
         }
         self.service.wait_for_fence();
         // The first report must name the clients that have stayed, and may be due before the

@@ -17,6 +17,7 @@ use super::connections::Connections;
 use super::leading::Leading;
 use super::pipeline::Place;
 use super::work::Work;
+use crate::peer::effect::Terms;
 use crate::proto::client::ConnectRequest;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::{Epoch, SessionId, Time};
@@ -40,10 +41,8 @@ pub(super) enum Mode {
     Stopped,
     /// It is back with the same leader: see [`routes`](super::routes).
     AwaitingFence,
-    /// With the next period's [`records_moves`](Period::records_moves).
-    Settling {
-        records_moves: bool,
-    },
+    /// With the terms of the next period.
+    Settling(Terms),
     /// With the syncs in flight, oldest first.
     Learner(VecDeque<(SessionId, Place)>),
     Leader(Box<Leading>),
@@ -107,9 +106,7 @@ impl Service {
         let overdue = || self.held.as_ref()?.due.keys().next().copied();
         match &self.mode {
             Mode::Leader(leading) => may_propose().then(|| leading.next_deadline()),
-            Mode::Stopped | Mode::AwaitingFence | Mode::Settling { .. } | Mode::Learner(_) => {
-                overdue()
-            }
+            Mode::Stopped | Mode::AwaitingFence | Mode::Settling(_) | Mode::Learner(_) => overdue(),
         }
     }
 
@@ -117,8 +114,8 @@ impl Service {
         self.mode = Mode::AwaitingFence;
     }
 
-    pub(super) fn settle(&mut self, records_moves: bool) {
-        self.mode = Mode::Settling { records_moves };
+    pub(super) fn settle(&mut self, terms: Terms) {
+        self.mode = Mode::Settling(terms);
     }
 
     /// Begins a period, as a learner unless it is given a leader's state.

@@ -415,20 +415,24 @@ pub enum LogCommand {
     Replace(Zxid),
 }
 
+/// The terms on which a server begins to serve clients.
+#[derive(Clone, Copy, Debug)]
+pub struct Terms {
+    /// True if the leader logs a transaction when a client moves to another server with its
+    /// session.
+    pub records_moves: bool,
+    /// True on a leader whose files are a copy: clients may have seen more than it has, so no
+    /// session of this history may go on.
+    pub evicts_sessions: bool,
+}
+
 /// News for the member.
 #[derive(Clone, Debug)]
 pub enum Notice {
     /// Apply this transaction to the tree.
     Commit(Proposal),
     /// Start to serve clients and to take snapshots. The leader's whole history is committed.
-    Serve {
-        /// True if the leader logs a transaction when a client moves to another server with its
-        /// session.
-        records_moves: bool,
-    },
-    /// On a leader whose files are a copy: clients may have seen more than it has, so no session of
-    /// this history may go on.
-    EvictSessions,
+    Serve(Terms),
     /// Stop serving clients: this server has no leader any more.
     StopServing,
     /// On the leader: a client has moved to a learner with its session.

@@ -467,9 +467,7 @@ impl Net {
                 server.questions.push((round, link, session.session));
                 inputs.push_back(Input::RequestRound);
             }
-            Output::Notice(Notice::Serve { .. }) => {
-                self.servers.get_mut(&id).unwrap().serving = true
-            }
+            Output::Notice(Notice::Serve(_)) => self.servers.get_mut(&id).unwrap().serving = true,
             Output::Notice(Notice::StopServing) => {
                 self.servers.get_mut(&id).unwrap().serving = false
             }

@@ -90,6 +90,8 @@ pub(crate) struct Checkers {
     begun: BTreeSet<SessionId>,
     /// The sessions that a restore has begun to end.
     evicted: BTreeSet<SessionId>,
+    /// The sessions with which a copy has begun to lead an epoch.
+    found_by_copies: BTreeSet<(Epoch, SessionId)>,
     /// The zxid at which standbys have taken over.
     promoted_at: Option<Zxid>,
     /// Committed transactions that the voters have lost without anybody's consent.
@@ -125,6 +127,7 @@ impl Checkers {
             has_local_sessions: false,
             begun: BTreeSet::new(),
             evicted: BTreeSet::new(),
+            found_by_copies: BTreeSet::new(),
             promoted_at: None,
             vanished: BTreeSet::new(),
         }
@@ -490,6 +493,11 @@ impl Checkers {
                 // Every later one records that the session has moved.
                 let is_new = self.model.sessions.insert(session);
                 assert_eq!(is_new, cxid == 0, "{entry:?}");
+                let epoch = entry.header.zxid.epoch();
+                assert!(
+                    !self.found_by_copies.contains(&(epoch, session)),
+                    "{entry:?} lets a session return under a copy"
+                );
                 assert_eq!(
                     is_new,
                     self.begun.insert(session),

@@ -197,6 +197,7 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
             Mutant::ForeignDiskCounts
             | Mutant::TwinsCount
             | Mutant::CopiesHearNobody
+            | Mutant::CopyKeepsSessions
             | Mutant::FloorIsIgnored
             | Mutant::EmptyVotersIgnoreObservers
             | Mutant::CommitsAreDeleted

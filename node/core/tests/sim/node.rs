@@ -525,7 +525,7 @@ impl World {
         self.checkers.begins_with_quorum(id, configs, last, &exempt);
         self.checkers.leader_established(id, role.epoch, &history);
         if is_copy {
-            self.checkers.evicts_all();
+            self.checkers.evicts_all(role.epoch);
         }
     }
 

@@ -53,8 +53,10 @@ impl Checkers {
         }
     }
 
-    /// Records that a copy leads, so that no session goes on.
-    pub(crate) fn evicts_all(&mut self) {
+    /// Records that a copy leads this epoch, so that no session goes on.
+    pub(crate) fn evicts_all(&mut self, epoch: Epoch) {
+        let found = self.model.sessions.iter().map(|session| (epoch, *session));
+        self.found_by_copies.extend(found);
         self.evicted.extend(&self.model.sessions);
     }
 }

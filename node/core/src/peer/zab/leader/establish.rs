@@ -5,7 +5,7 @@ use super::{Leader, Phase};
 use crate::limits;
 use crate::peer::cause::LeaveCause;
 use crate::peer::core::{Context, PeerCore};
-use crate::peer::effect::{Effect, Leave, LinkId, Notice, RoleInfo};
+use crate::peer::effect::{Effect, Leave, LinkId, Notice, RoleInfo, Terms};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState, LogCheck};
 use crate::peer::zab::proposals::Proposals;
 use crate::peer::zab::snapshot_queue::SnapshotSlots;
@@ -281,11 +281,11 @@ impl Leader {
             leader: Some(cx.core.my_id),
             why: "a quorum has the history".into(),
         }));
-        cx.effects.push(Notice::Serve {
+        cx.effects.push(Notice::Serve(Terms {
             records_moves: true,
-        });
+            evicts_sessions: cx.core.loss.is_copy,
+        }));
         if cx.core.loss.is_copy {
-            cx.effects.push(Notice::EvictSessions);
             cx.core.mark_whole(cx.effects);
         }
         if !cx.core.may_stand() {

@@ -5,7 +5,7 @@ use super::{Learner, State};
 use crate::peer::cause::LeaveCause;
 use crate::peer::core::Context;
 use crate::peer::core::history_state::NO_HISTORY;
-use crate::peer::effect::{Effect, Leave, LinkId, LogCommand, Notice, RoleInfo};
+use crate::peer::effect::{Effect, Leave, LinkId, LogCommand, Notice, RoleInfo, Terms};
 use crate::peer::zab::history::History;
 use crate::peer::zab::reconfig;
 use crate::proto::election::PeerState;
@@ -385,9 +385,10 @@ impl Learner {
             },
         }));
         self.renew_lease(cx, &Packet::UpToDate);
-        cx.effects.push(Notice::Serve {
+        cx.effects.push(Notice::Serve(Terms {
             records_moves: self.feature_level.is_extended(),
-        });
+            evicts_sessions: false,
+        }));
         self.restore_vote(cx)
     }
 }

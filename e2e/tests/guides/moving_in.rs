@@ -1,5 +1,7 @@
 //! Follows `docs/guide/moving-in.md`.
 
+use std::time::Duration;
+
 use anyhow::{Result, ensure};
 use e2e::kube::cluster::Capability;
 use e2e::kube::load::{Load, Plan};
@@ -11,6 +13,7 @@ use crate::stage::Stage;
 use crate::terminal::shows;
 
 const PAGE: &str = "docs/guide/moving-in.md";
+const ROUTED: Duration = Duration::from_secs(15);
 
 #[test]
 fn on_the_cluster_a_stateful_set_is_taken_over_and_its_names_outlive_it() -> Result<()> {
@@ -55,6 +58,13 @@ fn on_the_cluster_a_stateful_set_is_taken_over_and_its_names_outlive_it() -> Res
     terminal.until("! kubectl get pod zk-2 && kubectl get service zk zk-headless")?;
     let mut names = Source::addresses(namespace);
     names.push("zk:2181".into());
+    // A new Service refuses connections until the proxy knows its endpoints.
+    let address = namespace.kubectl(&["get", "service/zk", "-o=jsonpath={.spec.clusterIP}"])?;
+    let is_routed = || match load.compare(&[format!("{address}:2181")]) {
+        Err(error) if error.to_string().contains("Connection refused") => Ok(None),
+        compared => compared.map(Some),
+    };
+    (namespace.cluster).wait("the new Service to be routed", ROUTED, is_routed)?;
     ensure!(load.finish(&names)?.expired == 0);
 
     stage.demo().patch(&serde_json::json!({"aliases": null}))?;

@@ -50,7 +50,7 @@ mod stories;
 mod trace;
 mod world;
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use node_core::mutant::{Mutant, put_back};
 use node_core::proto::client::Request;
@@ -298,16 +298,14 @@ fn every_mutant_is_found() {
         .filter(|mutant| !Mutant::OF_ROOM.contains(mutant) && !Mutant::OF_MEMORY.contains(mutant))
         .filter(|mutant| *mutant != Mutant::EarlyAck && wanted(mutant))
         .collect();
-    let passes = AtomicU64::new(0);
-    let findings = on_all_processors(&bugs, |mutant| {
-        let finding = hunt(*mutant, seeds);
-        // The same seed must pass without the bug.
-        if let Some((seed, _)) = &finding.found {
-            let failure = run(*mutant, *seed, false).failure;
-            passes.fetch_add(u64::from(failure.is_none()), Ordering::Relaxed);
-        }
-        finding
+    let findings = on_all_processors(&bugs, |mutant| hunt(*mutant, seeds));
+    // The same seed must pass without the bug.
+    let unsound = on_all_processors(&findings, |finding| {
+        let (mutant, (seed, _)) = (finding.mutant, finding.found.as_ref()?);
+        let (why, ..) = run(mutant, *seed, false).failure?;
+        Some(format!("seed {seed} fails without {mutant:?}, too: {why}"))
     });
+    drop(std::panic::take_hook());
     println!("| mutant | seeds | found with | by |");
     println!("|---|---|---|---|");
     for Finding {
@@ -327,7 +325,8 @@ fn every_mutant_is_found() {
         .map(|finding| finding.mutant)
         .collect();
     assert!(missed.is_empty(), "not found: {missed:?}");
-    assert_eq!(passes.into_inner(), findings.len() as u64);
+    let unsound = Vec::from_iter(unsound.into_iter().flatten());
+    assert!(unsound.is_empty(), "{}", unsound.join("\n"));
 }
 
 /// Apache's followers do this normally. The ensemble must work with them.

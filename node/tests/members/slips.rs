@@ -75,7 +75,7 @@ fn copies_of_all_voters_keep_the_data_and_end_the_sessions() {
     let resumed = ensemble.client_of(1, session.clone()).unwrap();
     assert_ne!(resumed.session.id, session.id);
     let sessions = || ensemble.count(1, "global_sessions");
-    wait("only the two long sessions are left", || sessions() == 2);
+    wait("only the writer's long session is left", || sessions() == 1);
     assert!(ensemble.client(2).exists("/a").unwrap());
 }
 

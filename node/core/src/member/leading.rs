@@ -10,7 +10,7 @@ use super::work::Work;
 use super::{Context, Member, Mode, Period};
 use crate::limits;
 use crate::member::prep::{Prep, ReconfigView, Stamp, WriteRequest};
-use crate::member::session::{Owner, SessionTracker};
+use crate::member::session::{Owner, SessionTracker, UNLOGGED};
 use crate::peer::effect::{Answer, Effect, Input, LinkId};
 use crate::proto::client::{OpCode, Request};
 use crate::proto::data::SessionTimeout;
@@ -111,11 +111,12 @@ impl Member {
         }
     }
 
-    /// Lets no session return. Each ends after its timeout, when its client has given up its locks.
+    /// Lets no session return. Each ends when its client comes back and is told so, or after its
+    /// timeout. Until then, that client may trust its locks.
     pub(super) fn evict_all_sessions(&mut self) {
         if let Some(leading) = self.service.leading() {
             for session in Vec::from_iter(leading.sessions.ids()) {
-                leading.sessions.evict(session, Zxid::ZERO);
+                leading.sessions.evict(session, UNLOGGED);
             }
         }
     }
@@ -406,7 +407,9 @@ impl Member {
             leading.questions.push_front((Zxid::ZERO, 0, question));
             return;
         }
-        if !lives {
+        // The next leader would know nothing of that eviction, so the answer needs a logged end.
+        let must_end = leading.sessions.is_evicted_unlogged(session);
+        if !lives && !must_end {
             leading.questions.push_back((last, round, question));
             return;
         }
@@ -414,6 +417,10 @@ impl Member {
             return;
         };
         leading.questions.push_back((zxid, round, question));
+        if must_end {
+            let end = WriteRequest::own(session, 0, &Request::CloseSession);
+            return self.propose(cx, &end, None);
+        }
         let record = session_moves::record(wanted, zxid, cx.clock.wall_ms);
         cx.inputs.push_back(Input::Propose(record));
     }

@@ -209,6 +209,9 @@ struct Report {
     arrived_at: Time,
 }
 
+/// The zxid of an eviction whose reason is in no transaction.
+pub(crate) const UNLOGGED: Zxid = Zxid::ZERO;
+
 /// The leader's list of all sessions. A session expires in the first step after its timeout, never
 /// earlier.
 ///
@@ -346,6 +349,12 @@ impl SessionTracker {
         let tracked = self.sessions.get_mut(&session).filter(|it| !it.closing)?;
         tracked.evicted_at.get_or_insert(zxid);
         Some(tracked.timeout_ms)
+    }
+
+    /// True if the session is alive, and only this leader knows that it is evicted.
+    pub(crate) fn is_evicted_unlogged(&self, session: SessionId) -> bool {
+        let tracked = self.sessions.get(&session);
+        tracked.is_some_and(|tracked| !tracked.closing && tracked.evicted_at == Some(UNLOGGED))
     }
 
     /// True if the session is alive, and not [evicted](Self::evict).

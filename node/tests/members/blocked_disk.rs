@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::code::ErrorCode;
 use node_core::proto::data::AclList;
 
 use crate::ensemble::{Ensemble, SYNC_LIMIT, Session, wait};
@@ -145,9 +146,14 @@ fn with_all_disks_full_reads_continue_and_writes_wait() {
     wait("the leader's disk works", || {
         ensemble.ask(leader, "mntr").contains("zk_disk_full\t0\n")
     });
-    (1..=3).for_each(free);
+    // Disks never recover at the same moment. The wait so far is not the last one's fault.
+    free(leader % 3 + 1);
     for writer in &mut writers {
         assert_eq!(writer.answer().unwrap(), 0);
+    }
+    (1..=3).for_each(free);
+    for writer in &mut writers {
+        assert_eq!(writer.create("/before").unwrap(), ErrorCode::NODE_EXISTS.0);
     }
     all_have(&ensemble, 3, &["/before", "/waits0", "/waits1", "/waits2"]);
     assert!(ensemble.all_live());

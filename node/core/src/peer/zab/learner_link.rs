@@ -261,6 +261,17 @@ impl LearnerLink {
         }
     }
 
+    /// Begins the time for an ack anew while the proposal is not committed. After a stall of all
+    /// disks, the follower that recovers a moment later than the quorum would be overdue at once.
+    pub(crate) fn excuse_uncommitted(&mut self, now: Time, core: &PeerCore) {
+        let give_up_at = now.after(self.limit_ms(core));
+        for (zxid, at) in self.unacked.iter_mut().flatten() {
+            if *zxid > core.history.applied() {
+                *at = give_up_at;
+            }
+        }
+    }
+
     /// This process was suspended for `ms`.
     pub(crate) fn extend_deadlines(&mut self, now: Time, ms: u64, core: &PeerCore) {
         self.silent_at = self.silent_at.after(ms);

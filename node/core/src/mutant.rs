@@ -236,6 +236,8 @@ mutants! {
     CopiesHearNobody,
     /// A copy that leads lets the sessions return that it has found.
     CopyKeepsSessions,
+    /// The next leader lets the sessions return that a copy has evicted.
+    EvictionEndsWithLeader,
     /// A history leads that is shorter than one that is known.
     FloorIsIgnored,
     /// Empty voters begin anew beside an observer that has data.

@@ -7,6 +7,7 @@ use node::storage::simulated::SimDisk;
 use zoo::answers::Srvr;
 
 use crate::ensemble::{Ensemble, wait};
+use crate::requests::owner;
 
 /// Three servers with a node `/a`, and their ensemble's id.
 fn with_identity() -> (Ensemble, u64) {
@@ -77,6 +78,27 @@ fn copies_of_all_voters_keep_the_data_and_end_the_sessions() {
     let sessions = || ensemble.count(1, "global_sessions");
     wait("only the writer's long session is left", || sessions() == 1);
     assert!(ensemble.client(2).exists("/a").unwrap());
+}
+
+#[test]
+fn a_session_that_a_copy_has_found_returns_to_no_later_leader() {
+    let (mut ensemble, _) = with_identity();
+    let session = owner(&ensemble, 0, 1).session;
+    for id in 1..=3 {
+        stop_and_copy(&mut ensemble, id);
+    }
+    (1..=3).for_each(|id| ensemble.run(id));
+    (1..=3).for_each(|id| ensemble.wait_until_serving(id));
+    assert_eq!(ensemble.client(1).create("/b").unwrap(), 0);
+    let copy = ensemble.leader().unwrap();
+    ensemble.stop(copy);
+    wait("another server leads", || ensemble.leader().is_some());
+    let next = ensemble.leader().unwrap();
+    let locks = || ensemble.count(next, "ephemerals_count");
+    assert_eq!(locks(), 1, "its client may still trust the lock");
+    let resumed = ensemble.client_of(next, session.clone()).unwrap();
+    assert_ne!(resumed.session.id, session.id);
+    wait("the lock is free", || locks() == 0);
 }
 
 #[test]

@@ -5,12 +5,12 @@ use std::collections::{BTreeSet, VecDeque};
 use super::digests::Digests;
 use super::question::Question;
 use super::routes::{FENCE, Fences};
-use super::session_moves::{self, SessionMoves};
+use super::session_moves::{self, EVICTED_MS, SessionMoves};
 use super::work::Work;
 use super::{Context, Member, Mode, Period};
 use crate::limits;
 use crate::member::prep::{Prep, ReconfigView, Stamp, WriteRequest};
-use crate::member::session::{Owner, SessionTracker, UNLOGGED};
+use crate::member::session::{BY_COPY, Owner, SessionTracker};
 use crate::peer::effect::{Answer, Effect, Input, LinkId};
 use crate::proto::client::{OpCode, Request};
 use crate::proto::data::SessionTimeout;
@@ -77,17 +77,21 @@ impl Member {
     }
 
     pub(super) fn start_leading(&mut self, cx: &mut Context<'_>, period: Period) {
-        let sessions = cx
-            .replica
-            .sessions()
-            .iter()
-            .map(|(session, timeout_ms)| (*session, *timeout_ms));
+        let now = self.session_time(cx.clock.now);
+        let mut sessions = SessionTracker::new(now, self.peer.beat_ms(), []);
+        for (&session, &timeout_ms) in cx.replica.sessions() {
+            if timeout_ms == EVICTED_MS {
+                // Its own timeout is forgotten, and its client may trust its locks until then.
+                sessions.add(now, session, self.settings.max_session_timeout_ms);
+                if !mutant!(EvictionEndsWithLeader) {
+                    sessions.evict(session, BY_COPY);
+                }
+            } else {
+                sessions.add(now, session, timeout_ms);
+            }
+        }
         let leading = Leading {
-            sessions: SessionTracker::new(
-                self.session_time(cx.clock.now),
-                self.peer.beat_ms(),
-                sessions,
-            ),
+            sessions,
             prep: Prep::new(self.settings.prep, cx.replica.tree().options().seed),
             digests: Digests::default(),
             questions: VecDeque::new(),
@@ -111,13 +115,28 @@ impl Member {
         }
     }
 
-    /// Lets no session return. Each ends when its client comes back and is told so, or after its
-    /// timeout. Until then, that client may trust its locks.
-    pub(super) fn evict_all_sessions(&mut self) {
-        if let Some(leading) = self.service.leading() {
-            for session in Vec::from_iter(leading.sessions.ids()) {
-                leading.sessions.evict(session, UNLOGGED);
+    /// Lets no session return, and records that for later leaders, before any client's write. Each
+    /// ends when its client comes back and is told so, or after its timeout. Until then, that
+    /// client may trust its locks.
+    pub(super) fn evict_all_sessions(&mut self, cx: &mut Context<'_>) {
+        for session in Vec::from_iter(cx.replica.sessions().keys().copied()) {
+            if let Some(leading) = self.service.leading()
+                && leading.sessions.evict(session, BY_COPY).is_some()
+            {
+                self.record_eviction(cx, session, EVICTED_MS);
             }
+        }
+    }
+
+    /// Proposes the record of a move that no client has made.
+    fn record_eviction(&mut self, cx: &mut Context<'_>, session: SessionId, timeout_ms: i32) {
+        if let Some(zxid) = self.peer.next_zxid() {
+            let moved = SessionTimeout {
+                session,
+                timeout_ms,
+            };
+            let record = session_moves::record(moved, zxid, cx.clock.wall_ms);
+            self.input(cx, Input::Propose(record));
         }
     }
 
@@ -190,18 +209,13 @@ impl Member {
         let mut count = 0;
         while count < limits::NODES_PER_TICK
             && let Some(leading) = self.service.leading()
-            && let Some(zxid) = self.peer.next_zxid()
+            && self.peer.next_zxid().is_some()
             && let Some(session) = leading.prep.next_to_evict()
         {
             count += 1;
             match leading.sessions.evict(session, self.peer.last_logged()) {
                 Some(timeout_ms) if leading.prep.has_ephemerals(cx.replica, session) => {
-                    let moved = SessionTimeout {
-                        session,
-                        timeout_ms,
-                    };
-                    let record = session_moves::record(moved, zxid, cx.clock.wall_ms);
-                    self.input(cx, Input::Propose(record));
+                    self.record_eviction(cx, session, timeout_ms);
                 }
                 Some(_) => self.close_session(cx, session),
                 None => {}
@@ -407,8 +421,8 @@ impl Member {
             leading.questions.push_front((Zxid::ZERO, 0, question));
             return;
         }
-        // The next leader would know nothing of that eviction, so the answer needs a logged end.
-        let must_end = leading.sessions.is_evicted_unlogged(session);
+        // Its client is told that it has expired, so its ephemeral nodes must be gone by then.
+        let must_end = leading.sessions.is_evicted_by_copy(session);
         if !lives && !must_end {
             leading.questions.push_back((last, round, question));
             return;

@@ -538,7 +538,7 @@ impl Member {
             self.service.begin(period, None);
         }
         if terms.evicts_sessions && !mutant!(CopyKeepsSessions) {
-            self.evict_all_sessions();
+            self.evict_all_sessions(cx);
         }
         if self.policy.has_local_sessions() {
             self.ask_for_approval(cx);

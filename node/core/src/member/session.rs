@@ -209,8 +209,8 @@ struct Report {
     arrived_at: Time,
 }
 
-/// The zxid of an eviction whose reason is in no transaction.
-pub(crate) const UNLOGGED: Zxid = Zxid::ZERO;
+/// The zxid of an eviction by a leader whose files were a copy, which may be an earlier leader.
+pub(crate) const BY_COPY: Zxid = Zxid::ZERO;
 
 /// The leader's list of all sessions. A session expires in the first step after its timeout, never
 /// earlier.
@@ -344,17 +344,18 @@ impl SessionTracker {
     }
 
     /// Refuses the session's writes and handshakes from now on, for a reason that is logged by
-    /// `zxid`. Returns its timeout in ms, if it is alive.
+    /// `zxid`. Returns its timeout in ms, if it could still be resumed.
     pub(crate) fn evict(&mut self, session: SessionId, zxid: Zxid) -> Option<i32> {
-        let tracked = self.sessions.get_mut(&session).filter(|it| !it.closing)?;
-        tracked.evicted_at.get_or_insert(zxid);
+        let tracked = self.sessions.get_mut(&session);
+        let tracked = tracked.filter(|it| !it.closing && it.evicted_at.is_none())?;
+        tracked.evicted_at = Some(zxid);
         Some(tracked.timeout_ms)
     }
 
-    /// True if the session is alive, and only this leader knows that it is evicted.
-    pub(crate) fn is_evicted_unlogged(&self, session: SessionId) -> bool {
+    /// True if the session is alive, and evicted [by a copy](BY_COPY).
+    pub(crate) fn is_evicted_by_copy(&self, session: SessionId) -> bool {
         let tracked = self.sessions.get(&session);
-        tracked.is_some_and(|tracked| !tracked.closing && tracked.evicted_at == Some(UNLOGGED))
+        tracked.is_some_and(|tracked| !tracked.closing && tracked.evicted_at == Some(BY_COPY))
     }
 
     /// True if the session is alive, and not [evicted](Self::evict).

@@ -74,6 +74,11 @@ impl SessionMoves {
 /// Stands in place of the client's number for a request. No client counts down to it.
 const CXID: i32 = i32::MIN;
 
+/// The timeout in the record of a session that may not return. No client is granted it. It reaches
+/// later leaders with the list of sessions, in logs and snapshots, and Apache's lets the session
+/// expire.
+pub const EVICTED_MS: i32 = 0;
+
 /// The proposal that records the move of a session, at `time` ms since 1970.
 pub(super) fn record(moved: SessionTimeout, zxid: Zxid, time: i64) -> Proposal {
     let timeout_ms = moved.timeout_ms;

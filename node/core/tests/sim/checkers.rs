@@ -489,15 +489,11 @@ impl Checkers {
             return None;
         }
         match entry.txn {
-            Txn::CreateSession { .. } => {
+            Txn::CreateSession { timeout_ms } => {
                 // Every later one records that the session has moved.
                 let is_new = self.model.sessions.insert(session);
                 assert_eq!(is_new, cxid == 0, "{entry:?}");
-                let epoch = entry.header.zxid.epoch();
-                assert!(
-                    !self.found_by_copies.contains(&(epoch, session)),
-                    "{entry:?} lets a session return under a copy"
-                );
+                self.keeps_evictions(&entry.header, timeout_ms);
                 assert_eq!(
                     is_new,
                     self.begun.insert(session),

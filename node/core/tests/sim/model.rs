@@ -58,6 +58,8 @@ pub(crate) struct Model {
     nodes: BTreeMap<String, Vec<(Zxid, Option<Znode>)>>,
     events: BTreeMap<String, Vec<(Zxid, EventType)>>,
     pub(crate) sessions: BTreeSet<SessionId>,
+    /// The sessions whose eviction by a copy is in the history.
+    pub(crate) evicted: BTreeSet<SessionId>,
     /// A subtree, and the most nodes that it may have.
     pub(crate) quota: Option<(&'static str, usize)>,
     pub(crate) confinement: Confinement,

@@ -198,6 +198,7 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
             | Mutant::TwinsCount
             | Mutant::CopiesHearNobody
             | Mutant::CopyKeepsSessions
+            | Mutant::EvictionEndsWithLeader
             | Mutant::FloorIsIgnored
             | Mutant::EmptyVotersIgnoreObservers
             | Mutant::CommitsAreDeleted

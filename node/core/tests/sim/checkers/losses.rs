@@ -1,5 +1,7 @@
 //! Losses that a run causes on purpose.
 
+use node_core::member::session_moves::EVICTED_MS;
+use node_core::proto::txn::TxnHeader;
 use node_core::zxid::{Epoch, ServerId, Zxid};
 
 use super::Checkers;
@@ -22,6 +24,7 @@ impl Checkers {
         self.before.retain(|zxid, _| *zxid <= last);
         self.leaders.retain(|it, _| *it <= epoch);
         self.promised.retain(|(_, it)| *it <= epoch);
+        self.found_by_copies.retain(|(it, _)| *it <= epoch);
         self.quorums.clear();
         self.lost.clear();
     }
@@ -58,5 +61,28 @@ impl Checkers {
         let found = self.model.sessions.iter().map(|session| (epoch, *session));
         self.found_by_copies.extend(found);
         self.evicted.extend(&self.model.sessions);
+    }
+
+    /// Checks the beginning or the move of a session. A copy serves nobody before it has recorded
+    /// each eviction, and no later leader takes one back.
+    pub(super) fn keeps_evictions(&mut self, header: &TxnHeader, timeout_ms: i32) {
+        let Model {
+            sessions, evicted, ..
+        } = &mut self.model;
+        if timeout_ms == EVICTED_MS {
+            evicted.insert(header.session);
+            return;
+        }
+        assert!(
+            !evicted.contains(&header.session),
+            "{header:?} lets an evicted session return"
+        );
+        for (epoch, found) in &self.found_by_copies {
+            let may_return = sessions.contains(found) && !evicted.contains(found);
+            assert!(
+                *epoch != header.zxid.epoch() || !may_return,
+                "{header:?} comes before the copy's eviction of {found:?}"
+            );
+        }
     }
 }

@@ -58,6 +58,12 @@ fn each_lost_lock_has_its_client_and_its_cause_also_after_restarts() -> Result<(
     faults.power_on(number)?;
     ended?;
     stage.operator.restore()?;
+    // If the active operator was on that node, the status is still the one from before the cut.
+    namespace
+        .cluster
+        .wait("all members' answers", AT_REST, || {
+            Ok(zke(&ensemble, &["--super", "sessions"]).ok())
+        })?;
     ensemble.wait_at_rest(AT_REST)?;
     check(&ensemble, &addresses)?;
 

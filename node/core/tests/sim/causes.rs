@@ -62,6 +62,26 @@ fn a_follower_that_hangs_is_told_from_one_whose_disk_hangs() {
 }
 
 #[test]
+fn a_follower_that_lags_is_dropped_only_if_the_quorum_can_do_without_it() {
+    for_each_seed(0..5, &THREE, |world| {
+        let (leader, lagging) = begin(world);
+        let other = ServerId(lagging.0 % 3 + 1);
+        let epochs = world.checkers.epochs();
+        world.nodes.get_mut(&lagging).unwrap().flushing = true;
+        world.propose(leader);
+        world.run_for(200);
+        world.stop(other, false);
+        world.run_for(2400);
+        assert_eq!(world.nodes[&leader].dropped, []);
+        world.start(other);
+        world.run_for(2400);
+        let dropped = world.nodes[&leader].dropped.first();
+        assert_eq!(dropped, Some(&(Some(lagging), DropCause::NoAck)));
+        assert_eq!(world.checkers.epochs(), epochs);
+    });
+}
+
+#[test]
 fn a_follower_tells_how_it_has_lost_its_leader() {
     use LeaveCause::{Disconnected, HandOver, Silent};
     for cause in [Disconnected, HandOver, Silent] {

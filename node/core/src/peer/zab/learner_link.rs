@@ -261,12 +261,11 @@ impl LearnerLink {
         }
     }
 
-    /// Begins the time for an ack anew while the proposal is not committed. After a stall of all
-    /// disks, the follower that recovers a moment later than the quorum would be overdue at once.
-    pub(crate) fn excuse_uncommitted(&mut self, now: Time, core: &PeerCore) {
+    /// Begins the time for its acks anew, for the proposals after `last`.
+    pub(crate) fn excuse_after(&mut self, last: Zxid, now: Time, core: &PeerCore) {
         let give_up_at = now.after(self.limit_ms(core));
         for (zxid, at) in self.unacked.iter_mut().flatten() {
-            if *zxid > core.history.applied() {
+            if *zxid > last {
                 *at = give_up_at;
             }
         }

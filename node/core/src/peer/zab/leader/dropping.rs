@@ -2,10 +2,11 @@
 
 use super::Leader;
 use crate::peer::cause::DropCause;
-use crate::peer::core::Context;
+use crate::peer::core::{Context, PeerCore};
 use crate::peer::effect::{Effect, Leave, LinkId};
+use crate::peer::zab::learner_link::LearnerState;
 use crate::proto::quorum::{LearnerInfo, PROTOCOL_VERSION};
-use crate::zxid::{Epoch, ServerId};
+use crate::zxid::{Epoch, ServerId, Zxid};
 
 impl Leader {
     /// The reason not to take a learner that introduces itself, if there is one.
@@ -51,8 +52,30 @@ impl Leader {
                 overdue.push((*link, learner.cause_of_missing_ack(cx.now, &cx.core.timing)));
             }
         }
-        let mut overdue = overdue.into_iter();
-        overdue.try_for_each(|(link, cause)| self.drop_link(cx, link, cause))
+        for (link, cause) in overdue {
+            if cause != DropCause::NoAck || self.has_quorum_without(cx.core, link) {
+                self.drop_link(cx, link, cause)?;
+            } else if let Some(learner) = self.learners.get_mut(&link) {
+                // Nothing more is committed without it, so a drop could only cost an election.
+                learner.excuse_after(Zxid::ZERO, cx.now, cx.core);
+            }
+        }
+        Ok(())
+    }
+
+    fn has_quorum_without(&self, core: &PeerCore, link: LinkId) -> bool {
+        let left_out = self.learner_of(link);
+        let is_active = self.voters(core, |state| state == LearnerState::Active);
+        core.configs
+            .is_quorum(|id| is_active(id) && Some(id) != left_out)
+    }
+
+    /// Lets the time for an ack count from the commit. Otherwise, after a stall of all disks, the
+    /// follower that recovers a moment later than the quorum would be overdue at once.
+    pub(super) fn excuse_uncommitted(&mut self, cx: &Context<'_>) {
+        for learner in self.learners.values_mut() {
+            learner.excuse_after(cx.core.history.applied(), cx.now, cx.core);
+        }
     }
 
     pub(super) fn drop_link(

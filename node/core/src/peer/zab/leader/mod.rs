@@ -272,9 +272,7 @@ impl Leader {
         if self.ping_at <= cx.now {
             self.ping_at = cx.now.after(cx.core.timing.beat_ms());
             self.ping(cx);
-            for learner in self.learners.values_mut() {
-                learner.excuse_uncommitted(cx.now, cx.core);
-            }
+            self.excuse_uncommitted(cx);
         }
         Ok(())
     }

@@ -24,6 +24,8 @@ const GAP_MAX: Duration = Duration::from_secs(3);
 #[test]
 fn a_changed_configuration_restarts_the_leader_last() -> Result<()> {
     let stage = Stage::set("rolling restart: a changed configuration", "rollout")?;
+    // Its first build takes minutes, and longer beside the load.
+    stage.operator.cluster.image(Image::Bed)?;
     let ensemble = stage.ensemble(3, 2)?;
     let dns = SlowDns::begin(stage.operator.cluster)?;
     let load = load(&stage, &ensemble)?;

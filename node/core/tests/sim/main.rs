@@ -116,7 +116,19 @@ fn for_each_seed(default: Range<u64>, setup: &Setup, story: impl Fn(&mut World) 
 
 /// Seeds that once found a bug.
 const FOUND: &[u64] = &[
-    561, 640, 1618, 9170, 28_581, 29_643, 43_969, 44_663, 48_789, 71_759, 77_539, 7_220_097,
+    561,
+    640,
+    1618,
+    9170,
+    28_581,
+    29_643,
+    43_969,
+    44_663,
+    48_789,
+    71_759,
+    77_539,
+    7_220_097,
+    1_799_510_119_943_000_647,
 ];
 
 /// `SIM_SEEDS=random` has no last seed, so only this ends such a run.

@@ -42,11 +42,11 @@ impl PeerCore {
             .then_some(theirs)
     }
 
-    /// The version that a learner tells its leader. The first version names no reconfiguration, so
-    /// it can be left out.
-    pub(crate) fn version_for(&self, leader: ServerId) -> Zxid {
+    /// The committed version, as it counts towards another server. The first version names no
+    /// reconfiguration, so it is left out for a server that has the same list without it.
+    pub(crate) fn version_for(&self, other: ServerId) -> Zxid {
         let version = self.configs.committed().version;
-        match self.like_list_of(leader) {
+        match self.like_list_of(other) {
             Some(theirs) if theirs.version == Zxid::ZERO && version.counter() == 0 => Zxid::ZERO,
             _ => version,
         }

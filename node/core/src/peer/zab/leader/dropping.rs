@@ -19,9 +19,10 @@ impl Leader {
     ) -> Option<DropCause> {
         // With the history, this learner would get a configuration that may not be committed,
         // without knowing the committed one before it. Drop it for now: the next election tells it.
+        // Votes may leave out the first version, so a learner that lacks only that is not behind.
         let is_behind = !self.is_established()
             && cx.core.configs.proposed().is_some()
-            && info.config_version < cx.core.configs.committed().version;
+            && info.config_version < cx.core.version_for(info.id);
         if info.protocol < PROTOCOL_VERSION {
             Some(DropCause::Protocol)
         } else if info.feature_level().is_below_floor() {

@@ -35,14 +35,11 @@ struct Waiting {
 }
 
 impl Journal {
-    pub(crate) fn start(data_dir: &Path) -> io::Result<Self> {
-        Self::with_files_of(FILE_BYTES, data_dir)
-    }
-
-    fn with_files_of(file_bytes: u64, data_dir: &Path) -> io::Result<Self> {
+    /// The two files take `limit_bytes` together.
+    pub(crate) fn start(data_dir: &Path, limit_bytes: u64) -> io::Result<Self> {
         let inner = Arc::new(Inner {
             dir: data_dir.join("sessions"),
-            file_bytes,
+            file_bytes: limit_bytes / 2,
             waiting: Mutex::default(),
             has_news: Condvar::new(),
             file: Mutex::default(),
@@ -198,8 +195,6 @@ impl Inner {
     }
 }
 
-/// Two files hold about a million lines.
-const FILE_BYTES: u64 = 32 << 20;
 const WAITING_BYTES: usize = 1 << 20;
 const PAGE_BYTES: usize = 512 << 10;
 /// One write takes the lines of this time. A crash loses no more than those.
@@ -212,13 +207,13 @@ mod tests {
     #[test]
     fn a_flood_stays_within_two_files_and_the_newest_lines_outlast_a_restart() {
         let dir = tempfile::tempdir().unwrap();
-        let journal = Journal::with_files_of(1000, dir.path()).unwrap();
+        let journal = Journal::start(dir.path(), 2000).unwrap();
         for time_ms in 0..500 {
             journal.add(&Line::new(time_ms, Event::Connected, 7));
             journal.inner.write_waiting().unwrap();
         }
         drop(journal);
-        let (journal, mut page) = (Journal::start(dir.path()).unwrap(), Vec::new());
+        let (journal, mut page) = (Journal::start(dir.path(), 2000).unwrap(), Vec::new());
         assert_eq!(journal.inner.numbers().unwrap().len(), 2);
         assert_eq!(journal.read(0, 490, &mut page).unwrap(), 0);
         let text = String::from_utf8(page).unwrap();

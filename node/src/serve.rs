@@ -253,7 +253,7 @@ fn load(
         freshness: Freshness::new(started),
         replies: Default::default(),
         sampler: Sampler::new(started),
-        journal: crate::journal::Journal::start(&config.data_dir)?,
+        journal: crate::journal::Journal::start(&config.data_dir, config.storage.journal_bytes)?,
         was_snapshot_overtaken: false.into(),
         status: Mutex::new(first_status(&config, &server, memory)),
         reconfigured: Default::default(),

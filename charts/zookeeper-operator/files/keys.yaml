@@ -177,6 +177,7 @@ known:
 - serializeLastProcessedZxid.enabled
 - serverCnxnFactory
 - sessionGrace
+- sessionJournalLimitInKb
 - sessionRequireClientSASLAuth
 - sessionSecret
 - sessionSecretPath

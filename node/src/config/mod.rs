@@ -304,6 +304,8 @@ pub struct Storage {
     pub compression: Compression,
     /// Number of snapshots to keep.
     pub snap_retain_count: u32,
+    /// `sessionJournalLimitInKb`, in bytes.
+    pub journal_bytes: u64,
     /// `trustAnyFileSystem`.
     pub is_any_file_system_trusted: bool,
     /// Interval at which older files are removed; `None` for never.

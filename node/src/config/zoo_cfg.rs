@@ -247,6 +247,7 @@ fn storage(values: &mut Values) -> Storage {
             force_sync,
             roll_at_bytes: values.kib("txnLogSizeLimitInKb"),
         },
+        journal_bytes: u64::from(values.count("sessionJournalLimitInKb")) * 1024,
         is_any_file_system_trusted: values.flag("trustAnyFileSystem"),
         fsync_warning: Duration::from_millis(millis(values.number("fsync.warningthresholdms"))),
         slow_write: Duration::from_millis(millis(values.number("slowWriteThresholdMs"))),

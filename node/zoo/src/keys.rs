@@ -483,6 +483,7 @@ keys! {
     "forceSync", "yes", "", YesNo, Used, "If yes, a transaction is on disk before it is acknowledged. \"no\" can lose acknowledged writes.";
     "fsync.warningthresholdms", "1000", "milliseconds", Number(0, INT), Used, "How long a flush of the log may take before there is a warning.";
     "slowWriteThresholdMs", "500", "milliseconds", Number(0, INT), Used, "How long a write may take before the server logs [where its time went](server.md#slow-writes).";
+    "sessionJournalLimitInKb", "65536", "KiB", Number(64, 1 << 20), Used, "How much disk [the journal of sessions](../guide/sessions.md#the-journal) takes. When it is full, its older half goes. Apache's server does not know this key.";
     "flushDelay", "0", "milliseconds", Number(0, INT), Meaningless("waiting transactions are flushed together, without a delay"), "How long a flush waits for more transactions.";
     "maxWriteQueuePollTime", "", "milliseconds", Number(0, INT), Meaningless("waiting transactions are flushed together, without a delay"), "How long the log's queue is polled.";
     "maxBatchSize", "1000", "transactions", Number(0, INT), Meaningless("batches are limited by their size in bytes"), "The most transactions per flush.";

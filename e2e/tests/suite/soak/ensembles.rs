@@ -92,11 +92,14 @@ spec:
         )
     }
 
-    /// Snapshots, purges and retention take minutes at most, in place of hours and days, so that
-    /// the disks go through many cycles.
+    /// Snapshots, purges, retention and the journal of sessions take minutes at most, in place of
+    /// hours and days, so that the disks go through many cycles.
     fn config(self) -> String {
         let count = 20_000 * self.cycles;
-        format!("{{snapCount: {count}, preAllocSize: 1024, autopurge.purgeInterval: 10s}}")
+        format!(
+            "{{snapCount: {count}, preAllocSize: 1024, autopurge.purgeInterval: 10s, \
+            sessionJournalLimitInKb: 512}}"
+        )
     }
 }
 

@@ -216,6 +216,8 @@ mutants! {
     NewSessionIsForgiven,
     /// Runaways in some folders of a subtree can use up all of its share.
     SubtreeIsNotSharedOut,
+    /// What a folder takes beyond its share, as in locks, counts against those around it.
+    ExcessReachesNeighbours,
     /// A `multi` that finds no room blames its first operation.
     MultiBlamesFirst,
     /// The replay of a log does not compact the tree.
@@ -259,7 +261,7 @@ mutants! {
 
 #[cfg(feature = "mutants")]
 impl Mutant {
-    /// The mutants for `tests/room.rs`. The simulator has no memory limit.
+    /// The mutants for `tests/tree_memory.rs`. The simulator has no memory limit.
     pub const OF_ROOM: &[Self] = &[
         Self::LockReserveHasNoEnd,
         Self::LocksBecomeData,
@@ -267,6 +269,7 @@ impl Mutant {
         Self::FullTreeRefusesAll,
         Self::NewSessionIsForgiven,
         Self::SubtreeIsNotSharedOut,
+        Self::ExcessReachesNeighbours,
         Self::MultiBlamesFirst,
     ];
 

@@ -42,6 +42,9 @@ fn the_judge_finds_each_mutant() {
             assert!(!a_neighbour_of_three_runaways_has_room());
             continue;
         }
+        if *mutant == Mutant::ExcessReachesNeighbours {
+            assert!(beside_excess().iter().all(Result::is_err));
+        }
         let seed = (0..100).find(|seed| play(*seed).is_err());
         put_back(None);
         assert_eq!(seed.map(play), Some(Ok(())), "{mutant:?}");
@@ -51,6 +54,41 @@ fn the_judge_finds_each_mutant() {
 #[test]
 fn runaways_in_several_folders_leave_room_in_the_subtree_that_they_share() {
     assert!(a_neighbour_of_three_runaways_has_room());
+}
+
+/// These writes pass without room in the ledger, so nothing stops them at their share.
+#[test]
+fn locks_moves_and_shared_acls_leave_room_for_a_neighbour() {
+    assert_eq!(beside_excess(), [Ok(()), Ok(()), Ok(())]);
+}
+
+fn beside_excess() -> [Result<(), String>; 3] {
+    fn lasting(path: &str) -> Request {
+        create(path, 200, CreateMode::Persistent)
+    }
+    let writes: [fn(usize) -> Request; 3] = [
+        |n| create(&format!("/apps/b1/lock{n}"), 200, CreateMode::Ephemeral),
+        |n| {
+            let (from, to) = (format!("/jobs/m{n}"), format!("/apps/b1/m{n}"));
+            Request::Multi(vec![delete(&from), lasting(&to)])
+        },
+        |n| set_acl(format!("/apps/b1/n{n}"), "shared"),
+    ];
+    writes.map(|request| {
+        let mut world = World::with_folders(0);
+        world.write(&set_acl("/jobs".into(), "shared"));
+        // A node's first child takes the memory that its first change of the ACL would take.
+        for n in 0..200 {
+            world.write(&lasting(&format!("/apps/b1/n{n}")));
+            world.write(&lasting(&format!("/apps/b1/n{n}/child")));
+        }
+        assert!((0..100_000).any(|n| world.write(&lasting(&format!("/jobs/m{n}"))).is_some()));
+        for n in 0..200 {
+            world.reconnect();
+            assert_eq!(world.write(&request(n)), None);
+        }
+        world.judge()
+    })
 }
 
 fn a_neighbour_of_three_runaways_has_room() -> bool {
@@ -87,15 +125,15 @@ enum Runaway {
     Unnumbered(&'static str),
     NewFolders,
     OwnAcls,
-    Locks,
+    Locks(&'static str),
     Containers,
-    LocksIntoData,
+    LocksIntoData(&'static str),
     GrowingValues,
     ChangedAcls,
     PassingChildren,
 }
 
-const RUNAWAYS: [Runaway; 13] = [
+const RUNAWAYS: [Runaway; 15] = [
     Runaway::Numbered("/runaway-"),
     Runaway::Numbered("/jobs/n"),
     Runaway::Numbered("/apps/b1/n"),
@@ -103,9 +141,11 @@ const RUNAWAYS: [Runaway; 13] = [
     Runaway::Unnumbered("/apps/b1/"),
     Runaway::NewFolders,
     Runaway::OwnAcls,
-    Runaway::Locks,
+    Runaway::Locks("/jobs"),
+    Runaway::Locks("/apps/b1"),
     Runaway::Containers,
-    Runaway::LocksIntoData,
+    Runaway::LocksIntoData("/jobs"),
+    Runaway::LocksIntoData("/apps/b1"),
     Runaway::GrowingValues,
     Runaway::ChangedAcls,
     Runaway::PassingChildren,
@@ -236,7 +276,7 @@ impl World {
             }
             create(&path, bytes, CreateMode::Persistent)
         };
-        let other = |mode| create(&format!("/jobs/{word}"), bytes, mode);
+        let other = |folder, mode| create(&format!("{folder}/{word}"), bytes, mode);
         let swap = |first, then| Request::Multi(vec![first, then]);
         match runaway {
             Runaway::Numbered(prefix) => vec![lasting(format!("{prefix}{number}"))],
@@ -245,13 +285,13 @@ impl World {
                 create(&format!("/{word}"), 0, CreateMode::Persistent),
                 lasting(format!("/{word}/data")),
             ],
-            Runaway::Locks => vec![other(CreateMode::Ephemeral)],
-            Runaway::Containers => vec![other(CreateMode::Container)],
-            Runaway::LocksIntoData => vec![
-                other(CreateMode::Ephemeral),
+            Runaway::Locks(folder) => vec![other(folder, CreateMode::Ephemeral)],
+            Runaway::Containers => vec![other("/jobs", CreateMode::Container)],
+            Runaway::LocksIntoData(folder) => vec![
+                other(folder, CreateMode::Ephemeral),
                 swap(
-                    delete(&format!("/jobs/{word}")),
-                    lasting(format!("/jobs/{word}")),
+                    delete(&format!("{folder}/{word}")),
+                    lasting(format!("{folder}/{word}")),
                 ),
             ],
             Runaway::GrowingValues => vec![Request::SetData {

@@ -20,6 +20,10 @@
 //! The same holds within a subtree. If half of the share of `/jobs` is used, the accounts that open
 //! below it get half of theirs. Otherwise two runaways there would leave nothing for a third
 //! application.
+//!
+//! Some writes pass without room here: locks, moves, and ACLs that the tree already has. They are
+//! booked all the same, because their deletes will be. But what exceeds an account's share stays in
+//! that account, and does not reach the wider ones.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
@@ -48,6 +52,8 @@ struct Balance {
     /// The reserve that was left for it at the first charge. If the share shrank with the reserve,
     /// a runaway that is stopped would come to exceed the accounts of its neighbours, too.
     left_then: usize,
+    /// The part of the bytes that came beyond its share. The wider accounts do not have it.
+    excess: isize,
 }
 
 /// The accounts of one node, from the widest to the narrowest. Each has the divisor of its share.
@@ -67,6 +73,15 @@ impl Balance {
         // Credit is not passed on, or a runaway could spend its neighbour's.
         let taken = self.bytes.max(0).unsigned_abs();
         self.share(divisor, left).saturating_sub(taken) * divisor
+    }
+
+    /// The part of a booking that is excess. A delete pays the excess off first.
+    fn excess_of(self, bytes: isize, share: usize) -> isize {
+        match bytes < 0 {
+            _ if mutant!(ExcessReachesNeighbours) => 0,
+            true => bytes.max(-self.excess),
+            false => (self.bytes + bytes - share.cast_signed()).clamp(0, bytes),
+        }
     }
 }
 
@@ -149,16 +164,23 @@ impl Ledger {
     }
 
     /// Books a delete, or growth that comes from the reserve.
-    pub(super) fn book(&mut self, accounts: &Accounts, bytes: isize, mut left: usize) {
-        for &(account, divisor) in &accounts.0 {
-            let before = self.get(account);
+    pub(super) fn book(&mut self, accounts: &Accounts, mut bytes: isize, mut left: usize) {
+        // Shares are handed down from the widest account, and bytes up from the narrowest.
+        let steps = Vec::from_iter(accounts.0.iter().map(|&(account, divisor)| {
+            let (before, left_here) = (self.get(account), left);
+            left = before.passes_on(divisor, left_here);
+            (account, divisor, before, left_here)
+        }));
+        for (account, divisor, before, left) in steps.into_iter().rev() {
+            let excess = before.excess_of(bytes, before.share(divisor, left));
             let after = Balance {
                 bytes: before.bytes + bytes,
                 left_then: before.left_then.max(left),
+                excess: before.excess + excess,
             };
             self.undo.push((account, before));
             self.set(account, after);
-            left = before.passes_on(divisor, left);
+            bytes -= excess;
         }
     }
 

@@ -138,7 +138,7 @@ impl Budget {
     }
 }
 
-/// The unit of the room above a tree's limit (`member/prep/room`).
+/// The unit of the room above a tree's limit (`member/prep/tree_memory`).
 #[must_use]
 pub fn reserve(tree_limit: usize) -> usize {
     tree_limit / 40

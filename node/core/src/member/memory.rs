@@ -1,5 +1,5 @@
-//! The limit on tree and sessions. The leader refuses writes (`prep/room`), and each member refuses
-//! its own new sessions.
+//! The limit on tree and sessions. The leader refuses writes (`prep/tree_memory`), and each member
+//! refuses its own new sessions.
 
 use super::Member;
 use crate::budget::{self, SESSION_BYTES};

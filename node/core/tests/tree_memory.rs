@@ -26,9 +26,20 @@ use node_core::zxid::{SessionId, Time, Zxid};
 
 #[test]
 fn reserves_end_and_whoever_fills_the_tree_is_refused_first() {
-    for seed in 0..depth::pick(12, 2000) {
-        assert_eq!(play(seed), Ok(()), "seed {seed}");
-    }
+    play_all(depth::pick(12, 2000), play);
+}
+
+fn play_all(seeds: u64, play: fn(u64) -> Result<(), String>) {
+    let threads = 2;
+    std::thread::scope(|scope| {
+        for first in 0..threads {
+            scope.spawn(move || {
+                for seed in (first as u64..seeds).step_by(threads) {
+                    assert_eq!(play(seed), Ok(()), "seed {seed}");
+                }
+            });
+        }
+    });
 }
 
 #[test]

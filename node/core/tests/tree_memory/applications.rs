@@ -6,20 +6,11 @@ use node_core::proto::client::{CreateMode, OpCode, Request};
 use node_core::proto::txn::Txn;
 use node_core::zxid::SessionId;
 
-use super::{LIMIT, RUNAWAYS, World, create, delete, own_acl, refusal, set_acl};
+use super::{LIMIT, RUNAWAYS, World, create, delete, own_acl, play_all, refusal, set_acl};
 
 #[test]
 fn an_application_that_does_not_grow_is_never_refused() {
-    let (seeds, threads) = (depth::pick(10, 2000), 2);
-    std::thread::scope(|scope| {
-        for first in 0..threads {
-            scope.spawn(move || {
-                for seed in (first as u64..seeds).step_by(threads) {
-                    assert_eq!(play(seed), Ok(()), "seed {seed}");
-                }
-            });
-        }
-    });
+    play_all(depth::pick(10, 2000), play);
 }
 
 /// Each round leaves the tree as it has found it.

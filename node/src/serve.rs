@@ -317,15 +317,18 @@ fn read_config(call: &Call) -> anyhow::Result<(Option<Home>, Config)> {
 }
 
 fn first_status(config: &Config, server: &Server, memory: MemoryUse) -> Status {
-    let members = server.member().peer().config();
-    Status {
-        my_id: server.member().peer().my_id(),
+    let peer = server.member().peer();
+    let members = peer.config();
+    let mut status = Status {
+        my_id: peer.my_id(),
         memory,
         standalone: config.quorum.is_none(),
         config: members.to_string(),
         quorum_size: members.voters().count(),
         ..Status::default()
-    }
+    };
+    status.show_history(peer);
+    status
 }
 
 fn metrics(started: Instant, effort: Effort) -> Metrics {

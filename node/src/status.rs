@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use node_core::budget::Budget;
 use node_core::member::HOLD_MS;
+use node_core::peer::Peer;
+use node_core::peer::history_state::HistoryState;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
@@ -216,6 +218,18 @@ impl Default for Status {
 }
 
 impl Status {
+    /// Takes over what the server's disk holds. The ports open before the driver runs, and until
+    /// then a restarted member must not pass for a new one.
+    pub(crate) fn show_history(&mut self, peer: &Peer) {
+        self.cannot_vote = peer.history_state() != HistoryState::Whole;
+        self.is_copy = peer.history_state() == HistoryState::Copied;
+        self.short_of = peer.falls_short_of();
+        let ensemble = peer.identity().ensemble;
+        self.ensemble = ensemble.is_settled.then_some(ensemble.number);
+        (self.epoch, self.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());
+        (self.last_logged, self.last_flushed) = (peer.last_logged(), peer.last_flushed());
+    }
+
     /// The host in this server's line of the membership.
     pub(crate) fn own_host(&self) -> Option<String> {
         let own = self.configs.iter().find_map(|it| it.member(self.my_id))?;

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use node_core::member::Member;
 use node_core::peer::cause::LeaveCause;
 use node_core::peer::effect::{LinkId, Reason, RoleInfo};
-use node_core::peer::history_state::HistoryState;
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
 use node_core::proto::txn::{Txn, TxnEntry};
@@ -263,13 +262,8 @@ impl Driver {
         status.turns_clients_away = member.turns_clients_away();
         status.local_sessions = member.local_sessions();
         status.state = peer.state();
-        status.cannot_vote = peer.history_state() != HistoryState::Whole;
-        status.is_copy = peer.history_state() == HistoryState::Copied;
+        status.show_history(peer);
         status.session_secret = member.session_secret();
-        status.short_of = peer.falls_short_of();
-        let ensemble = peer.identity().ensemble;
-        status.ensemble = ensemble.is_settled.then_some(ensemble.number);
-        (status.epoch, status.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());
         status.leader = peer.leader();
         status.observer_master = peer.observer_master();
         status.unready_from = peer.unready_from().map(|at| self.instant(at));
@@ -283,7 +277,6 @@ impl Driver {
             status.configs = configs.map(Arc::clone).into();
             self.shared.reconfigured.send_replace(());
         }
-        (status.last_logged, status.last_flushed) = (peer.last_logged(), peer.last_flushed());
         status.standby_at = peer.standby_at();
         status.shippable = peer.last_shippable();
         if let (Some(disk), Some(committed)) = (&self.disk, status.shippable) {

@@ -67,7 +67,11 @@ fn a_restarted_member_holds_its_probe_until_it_has_a_leader() {
     let mut ensemble = Ensemble::start_with(3, "ruok.holdMs=600000\n");
     (1..=3).for_each(|id| ensemble.stop(id));
     ensemble.run(1);
-    wait("it is there", || !ensemble.ask(1, "srvr").is_empty());
+    wait("it is there", || {
+        // Also in the moment between its open port and its first step.
+        assert!((0..200).all(|_| ensemble.ask(1, "ruok").is_empty()));
+        !ensemble.ask(1, "srvr").is_empty()
+    });
     assert_eq!(ensemble.ask(1, "ruok"), "");
     ensemble.run(2);
     wait("it passes", || ensemble.ask(1, "ruok") == "imok");

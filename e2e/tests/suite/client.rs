@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use e2e::config::free_port;
+use e2e::needs;
 use e2e::pki;
 use e2e::relay::{Relay, Way};
 use e2e::report::say;
@@ -28,6 +29,7 @@ fn the_library_works_with_our_server() -> Result<()> {
 
 #[test]
 fn the_library_works_with_apache_s_server() -> Result<()> {
+    needs::long()?;
     all_stories(Kind::Apache)
 }
 

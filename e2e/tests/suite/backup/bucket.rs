@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::check::Tree;
+use e2e::needs;
 use e2e::prometheus::Stack;
 use e2e::report::{millis, say};
 use e2e::s3::S3;
@@ -17,6 +18,7 @@ use super::trees::{EXPORT, ensure_same, exported, parse, seeded, served, voters}
 
 #[test]
 fn a_lost_or_damaged_object_gives_the_right_tree_or_an_error() -> Result<()> {
+    needs::long()?;
     let _alone = crate::alone("each object in S3 is removed or damaged");
     let s3 = S3::start()?;
     let (zxid, early, last) = fill(&s3)?;

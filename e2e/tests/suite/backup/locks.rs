@@ -5,6 +5,7 @@ use std::fs;
 use std::net::SocketAddr;
 
 use anyhow::{Context, Result, ensure};
+use e2e::needs;
 use e2e::operator::Operator;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, wait_for};
 use e2e::zke::Zke;
@@ -19,6 +20,7 @@ type Case = fn(&Locks<'_>) -> Result<()>;
 
 #[test]
 fn no_lock_has_two_holders_after_any_restore_or_recovery() -> Result<()> {
+    needs::long()?;
     let _alone = crate::alone("locks of kazoo and Curator after each kind of restore");
     let cases: [(&str, Case); 6] = [
         ("seed", seed),

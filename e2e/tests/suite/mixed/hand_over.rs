@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::config::Role;
+use e2e::needs;
 use e2e::report::{millis, say};
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
 use e2e::writers::{Writers, stop_and_check};
@@ -30,6 +31,7 @@ enum End {
 
 #[test]
 fn the_lead_passes_to_the_other_kind_while_members_come_and_go() -> Result<()> {
+    needs::long()?;
     let _alone = crate::alone("the leadership passes to the other kind four times");
     let (apache, ours) = (Kind::Apache, Kind::chosen()?);
     let members = vec![

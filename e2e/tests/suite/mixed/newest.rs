@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 use e2e::check::{SUPER, SUPER_DIGEST, tree};
 use e2e::client::{Client, Request};
 use e2e::config::Role;
+use e2e::needs;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, four_letter_word};
 use e2e::tools::APACHE_NEWEST;
@@ -18,6 +19,7 @@ use super::moving::pass_the_lead_to;
 
 #[test]
 fn nothing_is_lost_when_leaders_of_either_kind_are_killed() -> Result<()> {
+    needs::long()?;
     let _alone = crate::alone("killed leaders, with Apache's newest release");
     let voters = [Kind::Ours, Kind::Apache, Kind::Ours].map(|kind| (kind, Role::Voter));
     let spec = Spec::mixed(voters.into()).apache(APACHE_NEWEST);
@@ -29,7 +31,7 @@ fn nothing_is_lost_when_leaders_of_either_kind_are_killed() -> Result<()> {
         "{srvr}"
     );
     let writers = Writers::start(&ensemble.addresses(), SESSIONS)?;
-    for _ in 0..depth::pick(1, 5) {
+    for _ in 0..5 {
         writers.wait_progress(20, MAX_WAIT)?;
         pass_the_lead_to(&mut ensemble, 2)?;
         writers.wait_progress(20, MAX_WAIT)?;
@@ -45,6 +47,7 @@ fn nothing_is_lost_when_leaders_of_either_kind_are_killed() -> Result<()> {
 /// Each server is killed, so the next one reads both its snapshot and its log.
 #[test]
 fn each_kind_opens_the_files_of_the_other() -> Result<()> {
+    needs::long()?;
     let _alone = crate::alone("one data directory, with Apache's newest release");
     let spec = Spec::new(Kind::Ours, 1, 0)
         .apache(APACHE_NEWEST)

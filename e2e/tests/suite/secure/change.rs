@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use e2e::config::Role;
+use e2e::needs;
 use e2e::pki::{self, Authority};
 use e2e::report::{millis, say};
 use e2e::secure::SASL_BETWEEN_SERVERS;
@@ -21,6 +22,7 @@ fn our_servers_go_to_tls_and_back() -> Result<()> {
 
 #[test]
 fn so_do_they_beside_one_of_apaches() -> Result<()> {
+    needs::long()?;
     let _alone = crate::alone("plain, TLS, new certificates, new CA, plain, with Apache's server");
     play(Kind::Apache)
 }

@@ -102,6 +102,7 @@ fn a_session_belongs_to_the_subject_that_opened_it() -> Result<()> {
 /// Counts the handshakes that go first, and measures no time.
 #[test]
 fn a_crowd_of_handshakes_from_one_address_does_not_go_before_another_client() -> Result<()> {
+    let _alone = crate::alone("a crowd of TLS handshakes");
     std::thread::spawn(pass_a_crowd)
         .join()
         .expect("it does not panic")
@@ -110,7 +111,6 @@ fn a_crowd_of_handshakes_from_one_address_does_not_go_before_another_client() ->
 /// Needs a thread of its own, which it ties to one processor.
 fn pass_a_crowd() -> Result<()> {
     const CROWD: usize = 500;
-    let _alone = crate::alone("a crowd of TLS handshakes");
     // The server inherits this. With many processors, it would answer as fast as it accepts.
     let mut one = CpuSet::new();
     one.set(sched_getcpu());

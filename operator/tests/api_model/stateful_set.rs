@@ -233,7 +233,8 @@ impl World {
             || lasting.is_some_and(|it| self.lists(service, name, it))
     }
 
-    fn lists(&self, service: &str, name: Option<&str>, address: &Value) -> bool {
+    /// True if one of the operator's EndpointSlices for the Service has this address as ready.
+    pub fn lists(&self, service: &str, name: Option<&str>, address: &Value) -> bool {
         let slices = self.store.all("endpointslices").map(|(_, it)| it);
         let own =
             slices.filter(|it| it["metadata"]["labels"]["kubernetes.io/service-name"] == service);

@@ -41,6 +41,8 @@ pub enum Watch {
     Gappy,
     /// The first lists come from an old version. After that the watches lag behind.
     Stale(u64),
+    /// The one for pods stays at this version. The others show every change at once.
+    PodsAt(u64),
 }
 
 /// An operator process.
@@ -151,7 +153,7 @@ impl Operator {
     pub fn of(life: Life, watch: Watch) -> Self {
         let client = Client::new(Api(life.clone()), "ns");
         let cache = match watch {
-            Watch::Stale(version) => Cache::stale(version),
+            Watch::Stale(version) | Watch::PodsAt(version) => Cache::stale(version),
             Watch::Fresh | Watch::Gappy => Cache::stale(life.world.lock().store.version()),
         };
         let random = Random::new(life.id);
@@ -189,7 +191,8 @@ impl Operator {
         for resource in WATCHED {
             let seen = self.cache.version(resource);
             let to = match self.watch {
-                Watch::Fresh => version,
+                Watch::PodsAt(_) if resource == "pods" => seen,
+                Watch::Fresh | Watch::PodsAt(_) => version,
                 _ if self.random.chance(50) => version,
                 _ if self.random.chance(50) => seen + self.random.next() % (version - seen + 1),
                 _ => seen,

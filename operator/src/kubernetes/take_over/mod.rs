@@ -41,6 +41,8 @@ pub(crate) struct Source {
     ended: Option<Record>,
     /// The pods with the names of its seats.
     pods: BTreeMap<ServerId, Pod>,
+    /// The members' pods in its seats, as they are now.
+    ours: BTreeMap<ServerId, Pod>,
     /// The Services that select its pods, while seats move.
     services: Vec<Service>,
     check: Check,
@@ -102,7 +104,8 @@ impl Source {
             },
         }
         if let Some(record) = cx.spec.old_names() {
-            old.seats.names = self.holders(cx, record).state();
+            self.ours = names::current_pods(cx, record.ids()).await?;
+            old.seats.names = self.holders().state();
             let ready = self.pods.iter().filter(|(_, it)| progress::is_ready(it));
             let is_stopped = |id: &ServerId| found.members.get(id).is_some_and(|it| !it.may_run());
             old.seats.returned = ready.map(|(id, _)| *id).filter(is_stopped).collect();
@@ -120,7 +123,7 @@ impl Source {
         cx: &EnsembleApi<'_>,
         wanted: Option<&TakeOver>,
     ) -> Result<(), BackendError> {
-        (self.set, self.ended, self.pods, self.services) = Default::default();
+        (self.set, self.ended, self.pods, self.ours, self.services) = Default::default();
         if wanted.is_none() {
             check_over(cx).await?;
             self.ended = progress::ended(cx.spec, &cx.seen);
@@ -146,15 +149,14 @@ impl Source {
         cx.spec.take_over_record().or(self.ended.as_ref())
     }
 
-    fn holders<'a>(&'a self, cx: &'a EnsembleApi<'_>, record: &Record) -> Holders<'a> {
+    fn holders(&self) -> Holders<'_> {
         let old = self
             .pods
             .iter()
             .filter(|(_, it)| !objects::is_placeholder(it));
-        let own = |id| Some((id, cx.pod_seen(id)?));
         Holders {
             old: old.map(|(id, pod)| (*id, pod)).collect(),
-            ours: record.ids().filter_map(own).collect(),
+            ours: &self.ours,
             services: &self.services,
         }
     }
@@ -206,8 +208,8 @@ impl Source {
                 config.metadata.resource_version = stored.and_then(ResourceExt::resource_version);
                 cx.apply(&config).await.map(drop)
             }
-            SeatStep::Withdraw(id) => self.holders(cx, record()?).arrange(cx, Some(*id)).await,
-            SeatStep::Readmit => self.holders(cx, record()?).arrange(cx, None).await,
+            SeatStep::Withdraw(id) => self.holders().arrange(cx, Some(*id)).await,
+            SeatStep::Readmit => self.holders().arrange(cx, None).await,
             SeatStep::Vacate(id) => {
                 self.check_unchanged(members, record()?, *id).await?;
                 scale(cx, set()?, record()?.ordinal(*id), &for_real).await

@@ -22,16 +22,20 @@ use crate::observed::take_over::Names;
 pub(super) struct Holders<'a> {
     /// The StatefulSet's own pods.
     pub(super) old: BTreeMap<ServerId, &'a Pod>,
-    /// The members' pods.
-    pub(super) ours: BTreeMap<ServerId, &'a Pod>,
+    /// The result of [`current_pods`].
+    pub(super) ours: &'a BTreeMap<ServerId, Pod>,
     /// The result of [`selecting`].
     pub(super) services: &'a [Service],
 }
 
 impl Holders<'_> {
+    fn all(&self) -> impl Iterator<Item = (&ServerId, &Pod)> {
+        let old = self.old.iter().map(|(id, pod)| (id, *pod));
+        old.chain(self.ours)
+    }
+
     pub(super) fn state(&self) -> Names {
-        let all = self.old.iter().chain(&self.ours);
-        let leaving = Vec::from_iter(all.filter(|(_, it)| mark_of(it) == Some("false")));
+        let leaving = Vec::from_iter(self.all().filter(|(_, it)| mark_of(it) == Some("false")));
         let hides = leaving.iter().any(|(id, _)| self.old.contains_key(id));
         let is_in_order = self.services.iter().all(|it| is_selective(it) == hides)
             && (!hides || self.old.values().all(|it| mark_of(it).is_some()));
@@ -49,8 +53,7 @@ impl Holders<'_> {
         leaves: Option<ServerId>,
     ) -> Result<(), BackendError> {
         let hides = leaves.is_some_and(|id| self.old.contains_key(&id));
-        let all = || self.old.iter().chain(&self.ours);
-        for (id, pod) in all().filter(|(id, _)| Some(**id) != leaves) {
+        for (id, pod) in self.all().filter(|(id, _)| Some(**id) != leaves) {
             let needs_mark = hides && self.old.contains_key(id);
             if mark_of(pod).map_or(needs_mark, |it| it != "true") {
                 mark(cx, pod, true).await?;
@@ -69,11 +72,31 @@ impl Holders<'_> {
             let what = format!("changing the selector of Service {name}");
             cx.write(what, api.patch(&name, &params, &patch)).await?;
         }
-        for (_, pod) in all().filter(|(id, _)| Some(**id) == leaves) {
+        for (_, pod) in self.all().filter(|(id, _)| Some(**id) == leaves) {
             mark(cx, pod, false).await?;
         }
         Ok(())
     }
+}
+
+/// Reads the members' pods that the cache shows. The cache may lack a mark that another operator
+/// has set, and the name would return to the pod while that operator counts the wait.
+///
+/// A pod that has gone keeps its last mark for as long as the cache has its address.
+pub(super) async fn current_pods(
+    cx: &EnsembleApi<'_>,
+    ids: impl Iterator<Item = ServerId>,
+) -> Result<BTreeMap<ServerId, Pod>, ApiError> {
+    let mut all = BTreeMap::new();
+    for id in ids {
+        let Some(seen) = cx.pod_seen(id) else {
+            continue;
+        };
+        let now: Option<Pod> = cx.get("pod", &seen.name_any()).await?;
+        let same = now.filter(|it| it.uid() == seen.uid());
+        all.insert(id, same.unwrap_or_else(|| seen.clone()));
+    }
+    Ok(all)
 }
 
 /// Reads those Services of the aliases that select pods.

@@ -1,7 +1,11 @@
 //! The wait for DNS before a server of a take-over stops.
 
+use operator::membership::ServerId;
+use serde_json::json;
+
 use super::{play, running};
 use crate::api_model::World;
+use crate::campaign::process::Watch;
 use crate::campaign::sim::Sim;
 use crate::campaign::take_over::{seats, taking};
 
@@ -22,5 +26,33 @@ fn the_wait_for_dns_does_not_run_while_passes_end_before_the_aliases() {
         sim.steps(5).await?;
         sim.world.lock().forbids = |_, _, _| false;
         sim.converge().await
+    });
+}
+
+#[test]
+fn an_operator_with_an_old_cache_gives_no_name_back() {
+    play(async || {
+        let mut sim = running(taking(0)).await;
+        let is_named = |sim: &Sim| {
+            let world = sim.world.lock();
+            let address = world.server(ServerId(3)).map(|it| json!(it.ip));
+            address.is_some_and(|it| world.lists("zk-headless", Some("zk-2"), &it))
+        };
+        let first = sim.world.lock().store.version();
+        seats(&mut sim.world.lock(), 1);
+        sim.converge().await?;
+        seats(&mut sim.world.lock(), 0);
+        sim.until("the name is withdrawn", |sim| !is_named(sim))
+            .await?;
+        let world = sim.world.lock().clone();
+        // An operator reads afresh before a step, so only a view that makes it wait can do harm.
+        let mut versions = Vec::from_iter(first..world.store.version());
+        versions.dedup_by_key(|it| Vec::from_iter(world.store.at("pods", *it).cloned()));
+        for version in versions {
+            let mut rival = Sim::new(world.clone(), Watch::PodsAt(version));
+            rival.steps(2).await?;
+            assert!(!is_named(&rival), "with the pods of version {version}");
+        }
+        Ok(())
     });
 }

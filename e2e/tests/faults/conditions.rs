@@ -1,7 +1,4 @@
 //! Apache's servers and ours meet the conditions that are asked for, within a quarter.
-//!
-//! Each figure is the shortest of several times. The link and the disk set a floor, and a busy
-//! machine or a Java that has just started can only add to it.
 
 use std::fs;
 use std::process::Command;
@@ -12,14 +9,14 @@ use e2e::client::{Client, Request};
 use e2e::conditions::Conditions;
 use e2e::faults::disk::Medium;
 use e2e::faults::lab::in_lab;
-use e2e::report::say;
+use e2e::report::{median, say};
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word};
 use node_core::proto::data::Stat;
 
 #[test]
 fn zones_have_their_round_trip_and_their_flush() -> Result<()> {
     with_both("zones", |leader, client| {
-        let write = shortest_ms(200, || set(client, 100))?;
+        let write = median_ms(200, || set(client, 100))?;
         ensure!(write >= 4.0, "a write needs both, but takes {write} ms");
         is_near("round trip, ms", round_trip_ms(leader)?, 2.0)?;
         is_near("flush, ms", flush_ms(leader, client)?, 2.0)
@@ -30,10 +27,10 @@ fn zones_have_their_round_trip_and_their_flush() -> Result<()> {
 fn regions_have_their_round_trip_and_their_bandwidth() -> Result<()> {
     const BYTES: usize = 1_000_000;
     with_both("regions", |leader, client| {
-        let small = shortest_ms(10, || set(client, 100))?;
+        let small = median_ms(10, || set(client, 100))?;
         is_near("a small write, ms", small, 60.0)?;
         is_near("round trip, ms", round_trip_ms(leader)?, 60.0)?;
-        let large = shortest_ms(15, || set(client, BYTES))?;
+        let large = median_ms(15, || set(client, BYTES))?;
         is_near(
             "Mbit/s",
             8.0 * BYTES as f64 / 1000.0 / (large - small),
@@ -97,15 +94,14 @@ fn set(client: &mut Client, bytes: usize) -> Result<()> {
     Ok(())
 }
 
-fn shortest_ms(times: usize, mut work: impl FnMut() -> Result<()>) -> Result<f64> {
+fn median_ms(times: usize, mut work: impl FnMut() -> Result<()>) -> Result<f64> {
     let mut took: Vec<Duration> = Vec::new();
     for _ in 0..times {
         let begin = Instant::now();
         work()?;
         took.push(begin.elapsed());
     }
-    let shortest = took.iter().min().context("nothing was timed")?;
-    Ok(1000.0 * shortest.as_secs_f64())
+    Ok(1000.0 * median(&took).context("nothing was timed")?.as_secs_f64())
 }
 
 /// The shortest round trip that the kernel has seen from the leader to a follower. Its mean would
@@ -125,7 +121,8 @@ fn round_trip_ms(leader: &Server) -> Result<f64> {
         .parse()?)
 }
 
-/// The time of a flush by the server's own metric, which gives only means.
+/// The time of a flush by the server's own metric. It is the median of some means, so that one
+/// stall of the machine does not decide.
 fn flush_ms(leader: &Server, client: &mut Client) -> Result<f64> {
     let sum_and_count = || -> Result<(f64, f64)> {
         let mntr = four_letter_word(leader.address(), "mntr")?;
@@ -142,10 +139,7 @@ fn flush_ms(leader: &Server, client: &mut Client) -> Result<f64> {
         let after = sum_and_count()?;
         means.push((after.0 - before.0) / (after.1 - before.1));
     }
-    means
-        .into_iter()
-        .reduce(f64::min)
-        .context("nothing was timed")
+    median(&means).context("nothing was timed")
 }
 
 fn is_near(what: &str, measured: f64, asked: f64) -> Result<()> {

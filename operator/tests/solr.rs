@@ -20,8 +20,7 @@ fn voters(theirs: &Value) -> (RoleSpec, Vec<String>) {
 
 #[test]
 fn the_defaults_of_solrs_operator_give_a_valid_ensemble() {
-    let object: Value =
-        serde_yaml::from_str(include_str!("golden/zookeeper-cluster.yaml")).unwrap();
+    let object: Value = serde_yaml::from_str(include_str!("solr/zookeeper-cluster.yaml")).unwrap();
     let (voters, ignored) = voters(&object["spec"]);
     assert_eq!(ignored, ["spec.containers"]);
     for (key, value) in [

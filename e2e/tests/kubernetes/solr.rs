@@ -17,7 +17,7 @@ use serde_json::json;
 
 use crate::{AT_REST, Stage};
 
-const OBJECT: &str = include_str!("../../../operator/tests/golden/zookeeper-cluster.yaml");
+const OBJECT: &str = include_str!("../../../operator/tests/solr/zookeeper-cluster.yaml");
 pub(crate) const NAME: &str = "books-solrcloud-zookeeper";
 pub(crate) const THEIRS: &str = "zookeeperclusters";
 pub(crate) const ON: &str = "solr.enabled=true,solr.installCrd=true";

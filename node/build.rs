@@ -1,4 +1,4 @@
-//! Links the allocator's settings into the server.
+//! Links the allocator's settings into the server and into `zke`. Each has its own.
 //!
 //! They cannot stand in `.cargo/config.toml`, which `cargo install --git` does not read. They are
 //! in C because Rust exports a symbol only with `unsafe`.

@@ -291,3 +291,11 @@ fn a_user_with_only_a_profile_learns_how_to_export_its_keys() {
         "{said}"
     );
 }
+
+/// With more arenas, a shipper of a large tree grows from proof to proof, as `soak-million` shows.
+#[test]
+fn all_threads_of_a_shipper_share_one_arena() {
+    let (code, said) =
+        Stage::without_server().run("_RJEM_MALLOC_CONF=confirm_conf:true zke --version");
+    assert!(code == 0 && said.contains("value: narenas:1\n"), "{said}");
+}

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
-use k8s_openapi::api::discovery::v1::Endpoint;
+use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
 use kube::api::{ListParams, ObjectMeta};
 use kube::{Resource, ResourceExt};
 
@@ -22,18 +22,29 @@ use crate::kubernetes::parts::claims::check_ensemble_is_current;
 use crate::observed::Observed;
 use crate::status::Now;
 
-/// The endpoints that were last published for each Service, and when. Those of the pods stand for
-/// all others.
+/// What was last published for each Service.
 #[derive(Debug, Default)]
 pub(crate) struct Aliases {
-    published: BTreeMap<String, (Vec<Endpoint>, Now)>,
+    published: BTreeMap<String, Published>,
     /// True if the servers then called each other by these names.
     had_old_names: bool,
+}
+
+#[derive(Debug)]
+struct Published {
+    /// Those of the pods stand for all others.
+    endpoints: Vec<Endpoint>,
+    at: Now,
+    /// The EndpointSlice's resourceVersion.
+    version: Option<String>,
 }
 
 impl Aliases {
     /// Publishes the members, and deletes what the manifest no longer has. An error with one alias
     /// does not hold up the others.
+    ///
+    /// It fails once if somebody else has changed an EndpointSlice. A wait for DNS must then begin
+    /// anew, so each of its passes writes.
     pub(crate) async fn update(
         &mut self,
         cx: &EnsembleApi<'_>,
@@ -43,18 +54,25 @@ impl Aliases {
         if std::mem::replace(&mut self.had_old_names, has_old_names) != has_old_names {
             self.published.clear();
         }
-        let (mut outcome, before) = (Ok(()), std::mem::take(&mut self.published));
+        let (mut outcome, mut before) = (Ok(()), std::mem::take(&mut self.published));
+        let waits_for_dns = !observed.seats.moved.is_empty();
         for it in &cx.spec.aliases {
             let endpoints = alias::endpoints(cx.spec, observed, it, |id| cx.pod_seen(id), &[]);
-            let published = match before.get(&it.service) {
-                Some((same, at))
-                    if *same == endpoints && health::elapsed(*at, cx.now) < CHECK_EVERY =>
-                {
-                    Ok(*at)
-                }
-                _ => publish(cx, observed, it).await.map(|()| cx.now),
+            let is_current = |last: &Published| {
+                last.endpoints == endpoints && health::elapsed(last.at, cx.now) < CHECK_EVERY
             };
-            let note = |at| drop(self.published.insert(it.service.clone(), (endpoints, at)));
+            let published = match before.remove(&it.service) {
+                Some(last) if is_current(&last) && !waits_for_dns => Ok(last),
+                last => {
+                    let written = publish(cx, observed, it, last.and_then(|it| it.version)).await;
+                    written.map(|slice| Published {
+                        endpoints,
+                        at: cx.now,
+                        version: slice.resource_version(),
+                    })
+                }
+            };
+            let note = |published| drop(self.published.insert(it.service.clone(), published));
             outcome = outcome.and(published.map(note));
         }
         let prefix = alias::name(&cx.spec.name, "");
@@ -69,11 +87,13 @@ impl Aliases {
     }
 }
 
+/// Writes the EndpointSlice, provided that it still has this `version`.
 async fn publish(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
     it: &Alias,
-) -> Result<(), BackendError> {
+    version: Option<String>,
+) -> Result<EndpointSlice, BackendError> {
     let name = alias::name(&cx.spec.name, &it.service);
     let metadata = |name: &str, owner| ObjectMeta {
         name: Some(name.to_owned()),
@@ -114,7 +134,9 @@ async fn publish(
     let endpoints = alias::endpoints(cx.spec, observed, it, |id| cx.pod_seen(id), &own);
     let slice = alias::slice(metadata(&name, owner), it, &service, endpoints);
     let refused = |why| BackendError::Refused(format!("Service {} {why}", it.service));
-    cx.apply(&slice.map_err(refused)?).await.map(drop)
+    let mut slice = slice.map_err(refused)?;
+    slice.metadata.resource_version = version;
+    cx.apply(&slice).await
 }
 
 /// Refuses a Service that leads to other pods. Its clients would get now one history, and now the

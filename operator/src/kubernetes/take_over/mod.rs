@@ -46,9 +46,9 @@ pub(crate) struct Source {
     /// The Services that select its pods, while seats move.
     services: Vec<Service>,
     check: Check,
-    /// Since when the aliases lead each server's name to this place, if they do. A new operator
-    /// begins the wait anew.
-    since: BTreeMap<(ServerId, String), Option<Now>>,
+    /// The first and the last pass in which the aliases have led each server's name to this place,
+    /// if they do. A new operator begins the wait anew.
+    since: BTreeMap<(ServerId, String), Option<(Now, Now)>>,
 }
 
 impl Source {
@@ -182,11 +182,11 @@ impl Source {
         }
     }
 
-    /// The wait for DNS begins when a pass has `written` the aliases, and anew after one that has
-    /// failed to.
+    /// The wait for DNS runs between passes that have `written` the aliases, and begins anew after
+    /// one that has failed to. Only such a pass can tell that nobody else has changed them.
     pub(super) fn note_aliases(&mut self, written: Option<Now>) {
         for since in self.since.values_mut() {
-            *since = written.map(|now| since.unwrap_or(now));
+            *since = written.map(|now| (since.map_or(now, |(first, _)| first), now));
         }
     }
 
@@ -283,7 +283,7 @@ impl Source {
             };
             let since = before.get(&key).copied().flatten();
             let host = at_pod.map(|it| objects::old_host(cx.spec, cx.settings, it, id));
-            if since.is_none_or(|it| health::elapsed(it, cx.now) <= wanted.dns_wait) {
+            if since.is_none_or(|(first, last)| health::elapsed(first, last) <= wanted.dns_wait) {
                 seats.moved.insert(id);
             } else if let Some(host) = host
                 && !members.leads_to(&host, &key.1).await

@@ -9,9 +9,11 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+
+use socket2::{Domain, Socket, Type};
 
 /// The blocks of ports that belong to one owner. Clones share them.
 ///
@@ -42,7 +44,7 @@ impl Blocks {
 /// A port for a test. It is free at every address, and stays claimed until the process ends.
 pub fn free() -> io::Result<u16> {
     static OWN: LazyLock<Mutex<InTurn>> = LazyLock::new(|| {
-        // At random, so that a process rarely takes the ports of a `local` that is stopped.
+        // At random, so that a process rarely takes the ports of a `local` that has long been stopped.
         let offset = RandomState::new().hash_one(()) % RANGE.len() as u64;
         Mutex::new(InTurn::from(RANGE.start + offset as u16))
     });
@@ -81,11 +83,28 @@ impl InTurn {
     }
 
     fn claim(&self, port: u16) -> bool {
-        let claimed = self.blocks.claimed();
-        let may = claimed.len() < BLOCKS_MAX || claimed.contains_key(&first_of(port));
+        let (first, claimed) = (first_of(port), self.blocks.claimed());
+        let (is_own, has_room) = (claimed.contains_key(&first), claimed.len() < BLOCKS_MAX);
         drop(claimed);
-        may && self.blocks.claim(port)
+        if is_own || !has_room || !self.blocks.claim(first) {
+            return is_own;
+        }
+        // A `local` that another test restarts has no claim for a moment, and needs its ports again.
+        let is_unused = (first..first + BLOCK).all(is_long_unused);
+        if !is_unused {
+            self.blocks.claimed().remove(&first);
+        }
+        is_unused
     }
+}
+
+/// False also for a minute after a server on this port has closed a connection: the system keeps
+/// that in `TIME_WAIT`. [`TcpListener`] would not tell, because it sets `SO_REUSEADDR`.
+fn is_long_unused(port: u16) -> bool {
+    let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
+    Socket::new(Domain::IPV4, Type::STREAM, None)
+        .and_then(|socket| socket.bind(&address.into()))
+        .is_ok()
 }
 
 fn first_of(port: u16) -> u16 {
@@ -104,6 +123,7 @@ const BLOCKS_MAX: usize = 80;
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::net::TcpStream;
 
     use super::*;
 
@@ -121,6 +141,19 @@ mod tests {
     fn a_test_gets_no_port_from_a_block_of_local() {
         let local = Blocks::default();
         let port = RANGE.into_iter().find(|port| local.claim(*port)).unwrap();
+        assert_ne!(first_of(InTurn::from(port).free().unwrap()), first_of(port));
+    }
+
+    #[test]
+    fn a_test_gets_no_port_from_the_block_of_a_local_that_has_just_stopped() {
+        // Far from the ports of the tests beside this one, which would claim the block.
+        let mut local = InTurn::from(RANGE.start.midpoint(RANGE.end));
+        let port = local.free().unwrap();
+        // It closes first, as a server does after a four-letter word.
+        let member = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap();
+        let client = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).unwrap();
+        drop(member.accept().unwrap());
+        drop((client, member, local));
         assert_ne!(first_of(InTurn::from(port).free().unwrap()), first_of(port));
     }
 

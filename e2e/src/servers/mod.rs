@@ -266,6 +266,17 @@ impl Server {
             .unwrap_or_default()
     }
 
+    /// The first line of the log with these words. Our server writes its log on a thread of its
+    /// own, so a line can come after the answer or the metric that shows the same event.
+    pub fn wait_for_line(&self, words: &str) -> Result<String> {
+        wait_for(&format!("{words:?} in the log"), MAX_WAIT, || {
+            let log = self.log();
+            let mut lines = log.split_inclusive('\n');
+            let found = lines.find(|line| line.ends_with('\n') && line.contains(words));
+            Ok(found.map(str::to_owned))
+        })
+    }
+
     fn log_path(&self) -> PathBuf {
         self.dir.join("log.txt")
     }

@@ -81,12 +81,9 @@ fn the_real_client_uses_each_operation_and_apache_has_the_same_tree() -> Result<
         before.len()
     ));
     writes_are_refused_in_order(members[2])?;
-    ensure!(
-        ensemble
-            .server(3)
-            .log()
-            .contains("the leader lacks ClickHouse's operations")
-    );
+    ensemble
+        .server(3)
+        .wait_for_line("the leader lacks ClickHouse's operations")?;
     ensemble.passed()
 }
 

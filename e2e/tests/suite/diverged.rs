@@ -61,8 +61,8 @@ fn a_right_tree_that_a_wrong_snapshot_replaces_is_kept_for_zke() -> Result<()> {
         let spec = Spec::new(Kind::Ours, 3, 0).setting("forceSnapshotSync=true");
         let mut ensemble = start_with_flipped_bit(&spec, 3, megabytes)?;
         ensure!(ensemble.wait_leader()? == 3);
-        let log = ensemble.server(1).log();
-        let (_, rest) = log.split_once("is kept in ").context("no tree is kept")?;
+        let line = ensemble.server(1).wait_for_line("is kept in ")?;
+        let (_, rest) = line.split_once("is kept in ").context("no tree is kept")?;
         let (file, _) = rest.split_once(". See").context("the line has no end")?;
         let read = Command::new(tools::zke()?)
             .args(["-s", file, "get", PATH])

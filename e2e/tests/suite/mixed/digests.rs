@@ -64,7 +64,7 @@ fn compare(leading: Kind, following: Kind) -> Result<()> {
         client.pipeline(&vec![Request::set("/", b"", -1); 20])?;
         Ok((count(wrong, MISMATCHES)? > at_start).then_some(()))
     })?;
-    ensure!(wrong.log().contains("Digests are not matching"));
+    wrong.wait_for_line("Digests are not matching")?;
     ensure!(count(&ensemble.servers[0], MISMATCHES)? == 0);
     ensemble.passed()
 }

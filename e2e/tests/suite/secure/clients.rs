@@ -190,11 +190,7 @@ fn broken_stores_are_reported_and_change_nothing_and_a_dropped_ca_counts_no_more
     let own = new.issue("server", &["127.0.0.1"])?;
     fs::write(server.dir().join("keyStore.pem"), &own[..own.len() / 2])?;
     wait_until_unusable("\t1")?;
-    ensure!(
-        server
-            .log()
-            .contains("keyStore.pem: cannot be used for TLS")
-    );
+    server.wait_for_line("keyStore.pem: cannot be used for TLS")?;
     let mut early = open(server, &named(&old, "alice")?, None)?;
 
     pki::write_stores(server.dir(), &own, &new.pem(), &[])?;
@@ -203,12 +199,7 @@ fn broken_stores_are_reported_and_change_nothing_and_a_dropped_ca_counts_no_more
     wait_until_unusable("\t0")?;
     let expired = new.issue_for([-2, -1], "server", &["127.0.0.1"])?;
     fs::write(server.dir().join("keyStore.pem"), expired)?;
-    wait_for("the refusal", MAX_WAIT, || {
-        Ok(server
-            .log()
-            .contains("or a CA in its chain, has expired")
-            .then_some(()))
-    })?;
+    server.wait_for_line("or a CA in its chain, has expired")?;
     open(server, &bob, None)?.ping()?;
     let outdated = Credentials {
         tls: Some(pki::caller(&old.issue("alice", &[])?, &new.pem())?),

@@ -252,10 +252,9 @@ fn wrong_certificates_get_what_the_table_says() -> Result<()> {
             .collect::<Result<_>>()?,
     ));
     check_table(&rows)?;
-    ensure!(
-        leader.log().contains("certificate expired"),
-        "the log does not tell why the first caller was refused"
-    );
+    leader
+        .wait_for_line("certificate expired")
+        .context("the log does not tell why the first caller was refused")?;
     ensemble.passed()
 }
 
@@ -403,10 +402,8 @@ fn wrong_tokens_get_what_the_table_says() -> Result<()> {
         ));
     }
     check_table(&rows)?;
-    ensure!(
-        leader.log().contains("the password of \"tester\" is wrong")
-            && !leader.log().contains(password)
-    );
+    leader.wait_for_line("the password of \"tester\" is wrong")?;
+    ensure!(!leader.log().contains(password));
     ensemble.passed()
 }
 

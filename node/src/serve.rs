@@ -536,8 +536,9 @@ fn server(config: &Config, member: Member, keeps: bool, replica: &Replica, log: 
     let my_id = member.peer().my_id();
     let mut server = Server::new(member, keeps, snapshots);
     server.stagger_snapshots(my_id);
+    server.count_replayed_log(log.transactions, log.log_bytes);
     if config.storage.snap_by_size {
-        server.take_snapshots_by_size(replica, log.transactions, log.log_bytes);
+        server.take_snapshots_by_size(replica);
     }
     server
 }

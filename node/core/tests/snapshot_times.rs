@@ -17,7 +17,8 @@ fn a_follower_without_ticks_compares_its_log_with_the_tree_as_it_has_grown() {
         let follower = Follower::of(Make::Ours);
         let mut replica = follower.replica;
         let mut server = Server::new(follower.member, true, settings);
-        server.take_snapshots_by_size(&replica, 100, 100_000);
+        server.take_snapshots_by_size(&replica);
+        server.count_replayed_log(100, 100_000);
         let set = Txn::SetData {
             path: "/".into(),
             data: Some(vec![0; growth].into()),

@@ -47,6 +47,7 @@ mod shedding;
 mod shipping;
 mod slips;
 mod slow_writes;
+mod snapshot_times;
 mod stale_dns;
 mod stopping;
 mod strangers;

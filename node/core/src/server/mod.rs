@@ -166,17 +166,15 @@ impl Server {
         }
     }
 
-    /// Takes snapshots by the size of the log relative to the tree. The log that the start has
-    /// replayed counts, too.
-    pub fn take_snapshots_by_size(
-        &mut self,
-        replica: &Replica,
-        replayed: u64,
-        replayed_bytes: u64,
-    ) {
-        let tree_bytes = replica.tree().snapshot_bytes();
-        self.snapshots
-            .go_by_size(tree_bytes, replayed, replayed_bytes);
+    /// Takes snapshots by the size of the log relative to the tree.
+    pub fn take_snapshots_by_size(&mut self, replica: &Replica) {
+        self.snapshots.go_by_size(replica.tree().snapshot_bytes());
+    }
+
+    /// Counts the log that the start has replayed toward the next snapshot. Otherwise a server that
+    /// restarts often would never take one, and each start would be longer than the last.
+    pub fn count_replayed_log(&mut self, transactions: u64, bytes: u64) {
+        self.snapshots.replayed(transactions, bytes);
     }
 
     /// Takes snapshots at other moments than the servers with other ids.

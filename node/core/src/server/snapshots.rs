@@ -60,8 +60,12 @@ impl Snapshots {
         }
     }
 
-    pub(super) fn go_by_size(&mut self, tree_bytes: u64, transactions: u64, bytes: u64) {
-        (self.tree_bytes, self.transactions, self.bytes) = (Some(tree_bytes), transactions, bytes);
+    pub(super) fn go_by_size(&mut self, tree_bytes: u64) {
+        self.tree_bytes = Some(tree_bytes);
+    }
+
+    pub(super) fn replayed(&mut self, transactions: u64, bytes: u64) {
+        (self.transactions, self.bytes) = (transactions, bytes);
     }
 
     pub(super) fn stagger(&mut self, id: ServerId) {
@@ -185,7 +189,8 @@ mod tests {
             (9000, 9_000_000, 4300, 0, true),
         ] {
             let mut snapshots = Snapshots::new(DEFAULTS);
-            snapshots.go_by_size(tree_mb * MB, transactions, log_mb * MB);
+            snapshots.go_by_size(tree_mb * MB);
+            snapshots.replayed(transactions, log_mb * MB);
             let found = snapshots.is_due(Time(1000 * seconds), u16::MAX);
             assert_eq!(found, is_due, "{tree_mb} {transactions} {log_mb} {seconds}");
         }
@@ -196,7 +201,7 @@ mod tests {
         for by_size in [false, true] {
             let mut snapshots = Snapshots::new(DEFAULTS);
             if by_size {
-                snapshots.go_by_size(0, 0, 0);
+                snapshots.go_by_size(0);
             }
             snapshots.measured(2000 * MB);
             snapshots.begun();

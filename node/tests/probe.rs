@@ -136,7 +136,8 @@ fn printed(output: &Output) -> (Option<i32>, &str, &str) {
 fn reserve_port() -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
-    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    // The server needs it at all addresses, and other tests call from many of loopback's.
+    socket.bind("0.0.0.0:0".parse().unwrap()).unwrap();
     socket
 }
 
@@ -158,8 +159,10 @@ impl Server {
         let log = BufReader::new(process.stderr.take().unwrap());
         let mut lines = log.lines().map(Result::unwrap);
         let port = lines
+            .by_ref()
+            .inspect(|line| println!("{line}"))
             .find_map(|line| line.split_once("address=").map(|(_, a)| a.to_owned()))
-            .unwrap();
+            .expect("the server opens its port");
         // Reads the rest of the log, so that the server never blocks on it.
         std::thread::spawn(move || lines.count());
         let port = port.rsplit_once(':').unwrap().1.to_owned();

@@ -44,7 +44,7 @@ impl Blocks {
 /// A port for a test. It is free at every address, and stays claimed until the process ends.
 pub fn free() -> io::Result<u16> {
     static OWN: LazyLock<Mutex<InTurn>> = LazyLock::new(|| {
-        // At random, so that a process rarely takes the ports of a `local` that has long been stopped.
+        // At random, so that a process rarely takes the ports of a `local` that is stopped.
         let offset = RandomState::new().hash_one(()) % RANGE.len() as u64;
         Mutex::new(InTurn::from(RANGE.start + offset as u16))
     });
@@ -89,7 +89,7 @@ impl InTurn {
         if is_own || !has_room || !self.blocks.claim(first) {
             return is_own;
         }
-        // A `local` that another test restarts has no claim for a moment, and needs its ports again.
+        // A `local` that another test restarts has no claim for a moment, but needs its ports.
         let is_unused = (first..first + BLOCK).all(is_long_unused);
         if !is_unused {
             self.blocks.claimed().remove(&first);
